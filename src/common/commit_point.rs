@@ -9,13 +9,14 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 use super::error::{Error, ErrorCode, ErrorKind, Result};
-use super::notes::Notes;
+use super::notes::{DoubtCheck, Notes, WeakDoubtCheck};
 
 /// The commit point of one statement. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct CommitPoint {
     state: watch::Sender<State>,
     fatal_notes: Option<Notes>,
+    doubts: WeakDoubtCheck,
     pub lock_timeout: Option<Duration>,
 }
 
@@ -32,6 +33,11 @@ impl CommitPoint {
     pub fn fail_on_warnings(&mut self, notes: &Notes) {
         notes.set_fatal(true);
         self.fatal_notes = Some(notes.clone());
+    }
+
+    /// Makes [`Self::pass`] fail on this handle and its clones if the statement depends on a doubt.
+    pub fn fail_on_doubts(&mut self, doubts: &DoubtCheck) {
+        self.doubts = doubts.downgrade();
     }
 
     /// Fails if the statement is canceled.
@@ -55,6 +61,9 @@ impl CommitPoint {
 
     /// Fails if the statement is canceled. Otherwise, it can no longer be canceled.
     pub fn pass(&self) -> Result<()> {
+        if !self.is_passed() {
+            self.doubts.check()?;
+        }
         if let Some(notes) = &self.fatal_notes {
             notes.check_fatal()?;
             notes.set_fatal(false);

@@ -53,6 +53,7 @@ use self::options::ReadOptions;
 use self::partitions::hive_partitions::Partitions;
 use self::schema_merge::TypeMismatches;
 use self::snapshot::Snapshot;
+use self::snapshot::copies::Repetitions;
 
 /// How many objects are inspected concurrently.
 pub const REQUESTS_MAX: usize = 32;
@@ -68,6 +69,8 @@ pub struct Dataset {
     pub files: Vec<DatasetFile>,
     /// The skipped entries that may hold data.
     pub skipped: Vec<listing::Skipped>,
+    /// The files that have equal content.
+    pub repetitions: Repetitions,
     /// The columns that come from the files.
     pub columns: Vec<ColumnSpec>,
     /// The values beyond the samples for which columns were widened.
@@ -175,9 +178,6 @@ impl Dataset {
                     request.options.format.csv.compared_columns = columns;
                     request.notes.restore(&checkpoint);
                     continue;
-                }
-                if !request.selection.is_quick_sample() {
-                    snapshot::copies::report_copies(&dataset);
                 }
                 return Ok(dataset);
             }

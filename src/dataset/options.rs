@@ -13,10 +13,10 @@ use swath_common::logical_type::{LogicalType, LogicalTypes};
 use swath_common::notes::{NoteKind, Notes};
 use swath_common::units::unique_names;
 use swath_common::values::parse::LeadingZeros;
-use swath_formats::csv::dialect::{Ragged, one_byte};
+use swath_formats::csv::dialect::{Ragged, TotalRows, one_byte};
 use swath_formats::csv::reader::RECORD_LEN_MAX_BYTES;
 use swath_formats::csv::reject::OnError;
-use swath_formats::excel::{CellRange, SheetChoice};
+use swath_formats::excel::{CellRange, MergedFill, SheetChoice};
 use swath_formats::{FileColumn, FormatOptions, InputFormat};
 use swath_storage::table_format::TableFormat;
 
@@ -257,7 +257,7 @@ fn canonical_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub const OPTIONS: [OptionDoc; 60] = [
+pub const OPTIONS: [OptionDoc; 61] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters; '' for none [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -269,6 +269,11 @@ pub const OPTIONS: [OptionDoc; 60] = [
     csv("header", "BOOL", "Whether the first record contains the column names [detected]"),
     csv("skip", "LINES", "Number of lines to skip before the header [detected]"),
     csv("skip_footer", "LINES", "Number of lines to skip at the end of each file [detected]"),
+    csv(
+        "totals",
+        "MODE",
+        "Rows that add up other rows: 'skip' or 'keep' [only a labeled last total is skipped]",
+    ),
     csv("encoding", "NAME", "Character encoding, such as windows-1252 or utf-16le [detected]"),
     csv("names", "LIST", "Names of the first columns, in order"),
     csv(
@@ -342,7 +347,7 @@ pub const OPTIONS: [OptionDoc; 60] = [
     some(
         "fill_merged",
         "BOOL",
-        "Give the value of merged cells to all of them, not only the first [false]",
+        "Repeat the value of merged cells: in all columns, in none, or in a list of columns [labels only]",
     ),
     some(
         "stop_at_empty",
@@ -385,7 +390,7 @@ pub const OPTIONS: [OptionDoc; 60] = [
     any(
         "ignore_table_log",
         "BOOL",
-        "Read the files of a Delta Lake, Iceberg or Hudi table, including deleted rows [false]",
+        "Read all files of a Delta Lake, Iceberg, Hudi or Spark table, including deleted and uncommitted rows [false]",
     ),
     any(
         "columns",
@@ -566,6 +571,11 @@ impl ReadOptions {
             "skip_footer" => match value {
                 OptionValue::Number(count @ 0..) => csv.skip_footer = usize::try_from(*count).ok(),
                 _ => return Err(wrong(name, "a number of lines", value)),
+            },
+            "totals" => match text(name, value)? {
+                "skip" => csv.totals = Some(TotalRows::Skip),
+                "keep" => csv.totals = Some(TotalRows::Keep),
+                _ => return Err(wrong(name, "'skip' or 'keep'", value)),
             },
             "nullstr" => csv.null_words = Some(list(name, value)?),
             "names" => csv.names = Some(list(name, value)?),
@@ -757,7 +767,13 @@ impl ReadOptions {
                 self.format.excel.range =
                     Some(CellRange::parse(text(name, value)?).ok_or_else(invalid)?);
             }
-            "fill_merged" => self.format.excel.fills_merged = flag(name, value)?,
+            "fill_merged" => {
+                self.format.excel.fill_merged = match value {
+                    OptionValue::List(names) => MergedFill::Columns(names.clone()),
+                    _ if flag(name, value)? => MergedFill::All,
+                    _ => MergedFill::Columns(Vec::new()),
+                };
+            }
             "stop_at_empty" => self.format.excel.stops_at_empty = flag(name, value)?,
             "path_keys" => self.path_keys = Some(PathTemplate::parse(text(name, value)?)?.into()),
             "hive_partitioning" => self.no_partitions = !flag(name, value)?,

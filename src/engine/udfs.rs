@@ -11,6 +11,7 @@ use datafusion::catalog::TableFunctionImpl;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{AggregateUDF, ScalarUDF, WindowUDF};
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_functions::aggregate::distinct_rows::with_distinct;
 use swath_functions::closure::aggregate::{self, AggregateState, AggregateUpdate};
 use swath_functions::closure::scalar::{self, ScalarFunction};
 use swath_functions::closure::table::ClosureTable;
@@ -85,7 +86,7 @@ impl Session {
     /// order, and `finish` gives the result. NULLs are skipped unless `update` takes an `Option`.
     ///
     /// The state must serialize and deserialize with `postcard`. The function does not support
-    /// `ORDER BY` in its call, `DISTINCT` beside other aggregates, or a sliding window frame.
+    /// `ORDER BY` in its call, or a sliding window frame.
     ///
     /// # Errors
     /// When a built-in function has that name.
@@ -149,6 +150,7 @@ impl Session {
     /// When a built-in function has its name or one of its aliases.
     pub fn register_udaf(&self, function: AggregateUDF) -> Result<()> {
         self.claim_names(function.name(), function.aliases())?;
+        let function = with_distinct(function);
         let function = match lower_case_alias(function.name()) {
             Some(alias) => function.with_aliases([alias]),
             None => function,

@@ -33,7 +33,7 @@ pub const LOCAL_TIMES: &str = "swath:local_times";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Drift {
     None,
-    /// The column is DOUBLE, and some files have 64-bit integers.
+    /// The column has a DOUBLE where some files have 64-bit integers.
     LargeIntegers,
     /// The files have no common type.
     Conflict,

@@ -179,10 +179,11 @@ fn markup_kind(head: &[u8], allows_fragment: bool) -> Option<&'static str> {
         Some("an XML Spreadsheet 2003 document")
     } else if is_xml && has("<office:document") {
         Some("a flat OpenDocument file (XML)")
-    } else if text.starts_with("<!doctype html") {
+    } else if text.starts_with("<!doctype html") || find_root_element(&text) == Some("html") {
         Some("an HTML document")
     } else if !allows_fragment {
-        None
+        (text.starts_with("<?xml") || find_root_element(&text).is_some())
+            .then_some("an XML document")
     } else if text.starts_with("mime-version:") {
         Some("an HTML archive (MHTML)")
     } else if text.starts_with('<')
@@ -190,8 +191,32 @@ fn markup_kind(head: &[u8], allows_fragment: bool) -> Option<&'static str> {
     {
         Some("an HTML document")
     } else {
-        is_xml.then_some("an XML document")
+        (is_xml || find_root_element(&text).is_some()).then_some("an XML document")
     }
+}
+
+/// The name of an element that encloses other elements and the rest of the text. Fields such as
+/// `<5`, `<DATE>` and `<b>bold</b>` do not.
+fn find_root_element(mut text: &str) -> Option<&str> {
+    while text.starts_with("<!") || text.starts_with("<?") {
+        let end = if text.starts_with("<!--") { "-->" } else { ">" };
+        text = text.split_once(end)?.1.trim_start();
+    }
+    let (tag, content) = text.strip_prefix('<')?.split_once('>')?;
+    let name = tag.split(char::is_whitespace).next()?;
+    let is_name = name.starts_with(char::is_alphabetic)
+        && name.chars().all(|c| c.is_alphanumeric() || "_-.:".contains(c));
+    let has_elements =
+        content.trim_start().starts_with('<') && (content.contains("</") || content.contains("/>"));
+    let is_enclosed = match content.split_once(&format!("</{name}>")) {
+        Some((_, after)) => after.trim().is_empty(),
+        // The text is the start of a long file, of which most lines have a tag.
+        None => {
+            let tagged_count = content.lines().filter(|line| line.contains('<')).count();
+            tagged_count * 2 >= content.lines().count()
+        }
+    };
+    (is_name && has_elements && is_enclosed).then_some(name)
 }
 
 /// The kind of a binary file that starts with a well-known signature of something else.
@@ -236,6 +261,14 @@ mod tests {
         check(b"MIME-Version: 1.0", "f.xls", None, Some("an HTML archive (MHTML)"));
         check(xml, "f.xml", None, Some("an XML Spreadsheet 2003 document"));
         check(b"<!DOCTYPE html>", "f.html", csv, None);
+        let document = Some("an XML document");
+        check(b"<?xml version='1.0'?>\n<books>", "f.xml", None, document);
+        check(b"<!-- a > b -->\n<books n='2'>\n<book/>\n</books>\n", "f.csv", None, document);
+        check(b"<html>\n<body>Not found</body>", "f.csv", None, html);
+        check(b"<?xml version='1.0'?>\n<books>", "f.xml", csv, None);
+        check(b"<5,>10\n<5,<a/>\n", "f.csv", None, None);
+        check(b"<p><b>a</b></p>,1\n", "f.csv", None, None);
+        check(b"<unk>\n<s>\n</s>\nthe\nof\nand\n", "f.txt", None, None);
         check(b"<table>,count\n", "f.csv", None, None);
         check(b"<TICKER>,<DATE>\n", "f.xls", None, None);
         check(b"markup,n\n<table>,1\n", "f.xls", None, None);

@@ -4,6 +4,8 @@ use datafusion::arrow::compute::can_cast_types;
 use datafusion::arrow::datatypes::DataType;
 use swath_common::error::{Detail, Error, ErrorCode};
 
+use crate::cast::table::find_time_from_number;
+
 /// The error for an argument of the wrong type; `expected` reads like "a list".
 pub fn wrong_argument_type(function: &str, expected: &str, given: &DataType) -> Error {
     let given = swath_common::sql_type::sql_type_name(given);
@@ -18,7 +20,9 @@ pub fn wrong_argument_type(function: &str, expected: &str, given: &DataType) -> 
 /// Rejects an argument that its function would fail to cast to `target`, whatever the values.
 pub fn require_cast(function: &str, given: &DataType, target: &DataType) -> Result<(), Error> {
     let expected = match target {
-        _ if can_cast_types(given, target) => return Ok(()),
+        _ if can_cast_types(given, target) && find_time_from_number(given, target).is_none() => {
+            return Ok(());
+        }
         DataType::Timestamp(..) => "a timestamp",
         _ if target.is_numeric() => "a number",
         _ => "a string",

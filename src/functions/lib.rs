@@ -116,6 +116,7 @@ pub fn register(context: &mut SessionContext) {
     quantile_cont::register(context);
     aggregate::grouped::register(context);
     list::aggregate::register(context);
+    aggregate::distinct_rows::register(context);
     sliding_aggregate::register(context);
     window::navigation::register(context);
     for function in higher_order::functions() {
@@ -208,7 +209,7 @@ pub fn adapt_arguments(name: &str, args: &mut [Expr], schema: &DFSchema) {
     } else if name == "array_sort" {
         args.iter_mut().skip(1).for_each(list::select::adapt_sort_option);
     } else if matches!(name, "json_get" | "json_get_array") {
-        strict::reject_truncated_or_too_deep(name, args, schema);
+        strict::reject_invalid_or_too_deep(name, args, schema);
     } else if let (COMPUTED_JSON | COMPUTED_TEXT, [_, index]) = (name, args) {
         let is_index = |data_type: &DataType| {
             is_integer_decimal(data_type)
@@ -231,7 +232,6 @@ pub fn internal_function(name: &str) -> Option<ScalarUDF> {
         math::decimal_product::NAME => Some(math::decimal_product::function()),
         sum::NARROW_TOTAL => Some(sum::narrow_total()),
         strict::COMPLETE => Some(strict::complete()),
-        cast::epoch_check::NAME => Some(cast::epoch_check::function()),
         cast::opaque::NAME => Some(cast::opaque::function()),
         bounds::size_check::NAME => Some(bounds::size_check::function()),
         lossless::NAME => Some(lossless::function()),

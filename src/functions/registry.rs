@@ -389,6 +389,7 @@ mod tests {
     fn each_macro_is_defined_in_its_own_entry() {
         for entry in entries() {
             for name in entry.macros.iter().copied().map(macro_name) {
+                let name = name.strip_prefix("swath_distinct_").unwrap_or(name);
                 let is_helper = name.starts_with(&format!("{}_", entry.name()));
                 let is_own = entry.names().any(|candidate| candidate == name);
                 assert!(is_own || is_helper, "{name} is defined in the entry of {}", entry.name());

@@ -12,7 +12,6 @@ pub mod field_text;
 pub mod input_order;
 pub mod inspect;
 pub mod outer_refs;
-pub mod printed_numbers;
 pub mod recursive_types;
 pub mod repeatable;
 pub mod row_search;

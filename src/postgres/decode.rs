@@ -10,7 +10,9 @@ use datafusion::arrow::array::{
 };
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, IntervalMonthDayNano};
+use datafusion::arrow::datatypes::{
+    DECIMAL128_MAX_PRECISION, DECIMAL128_MAX_SCALE, DataType, IntervalMonthDayNano,
+};
 use datafusion::arrow::error::ArrowError;
 use swath_common::values::canonical_nan::one_nan;
 
@@ -25,6 +27,7 @@ const DAY_MAX: i32 = 95_026_236;
 pub(crate) type Fault = &'static str;
 
 pub(crate) const MALFORMED: Fault = "the server sent malformed data";
+const TOO_LONG: Fault = "its values need more than 38 digits";
 
 /// Takes a number from the front of a message.
 pub(crate) fn take<const LEN: usize>(bytes: &mut &[u8]) -> Result<[u8; LEN], Fault> {
@@ -57,7 +60,7 @@ enum Values {
     Int64(Int64Builder),
     Float32(Float32Builder),
     Float64(Float64Builder),
-    Decimal(Decimal128Builder, i8),
+    Decimal { values: Decimal128Builder, scale: i8, needed_scale: i8 },
     Interval(IntervalMonthDayNanoBuilder),
     Bytes(BinaryViewBuilder),
     List { items: Box<Decoder>, lengths: Vec<usize>, nulls: NullBufferBuilder },
@@ -76,9 +79,10 @@ impl Decoder {
             | Encoding::TimestampTz => Values::Int64(Int64Builder::new()),
             Encoding::Float32 => Values::Float32(Float32Builder::new()),
             Encoding::Float64 => Values::Float64(Float64Builder::new()),
-            Encoding::Decimal { precision, scale } => {
+            Encoding::Decimal { precision, scale, .. } => {
                 let data_type = DataType::Decimal128(*precision, *scale);
-                Values::Decimal(Decimal128Builder::new().with_data_type(data_type), *scale)
+                let values = Decimal128Builder::new().with_data_type(data_type);
+                Values::Decimal { values, scale: *scale, needed_scale: *scale }
             }
             Encoding::Interval => Values::Interval(IntervalMonthDayNanoBuilder::new()),
             Encoding::Array(item) => Values::List {
@@ -119,7 +123,12 @@ impl Decoder {
             (Values::Int64(values), _) => values.append_value(timestamp(bytes)?),
             (Values::Float32(values), _) => values.append_value(f32::from_be_bytes(whole(bytes)?)),
             (Values::Float64(values), _) => values.append_value(f64::from_be_bytes(whole(bytes)?)),
-            (Values::Decimal(values, scale), _) => values.append_value(decimal(bytes, *scale)?),
+            (Values::Decimal { values, scale, needed_scale }, _) => {
+                let place_count = count_places(bytes)?;
+                *needed_scale = place_count.max(*needed_scale);
+                // The batch of a value with more places is discarded.
+                values.append_value(decimal(bytes, place_count.max(*scale))?);
+            }
             (Values::Interval(values), _) => values.append_value(interval(bytes)?),
             (Values::Bytes(values), Encoding::Uuid) => values.append_value(uuid(whole(bytes)?)),
             (Values::Bytes(values), Encoding::Jsonb) => {
@@ -138,6 +147,17 @@ impl Decoder {
         Ok(())
     }
 
+    /// The scale that the values need, if it exceeds that of the encoding.
+    pub(crate) fn larger_scale(&self) -> Option<i8> {
+        match &self.values {
+            Values::Decimal { scale, needed_scale, .. } if needed_scale > scale => {
+                Some(*needed_scale)
+            }
+            Values::List { items, .. } => items.larger_scale(),
+            _ => None,
+        }
+    }
+
     fn push_null(&mut self) {
         match &mut self.values {
             Values::Boolean(values) => values.append_null(),
@@ -146,7 +166,7 @@ impl Decoder {
             Values::Int64(values) => values.append_null(),
             Values::Float32(values) => values.append_null(),
             Values::Float64(values) => values.append_null(),
-            Values::Decimal(values, _) => values.append_null(),
+            Values::Decimal { values, .. } => values.append_null(),
             Values::Interval(values) => values.append_null(),
             Values::Bytes(values) => values.append_null(),
             Values::List { lengths, nulls, .. } => {
@@ -165,7 +185,7 @@ impl Decoder {
             (Values::Int64(values), _) => cast(&values.finish(), data_type)?,
             (Values::Float32(values), _) => one_nan(&(Arc::new(values.finish()) as ArrayRef)),
             (Values::Float64(values), _) => one_nan(&(Arc::new(values.finish()) as ArrayRef)),
-            (Values::Decimal(values, _), _) => Arc::new(values.finish()),
+            (Values::Decimal { values, .. }, _) => Arc::new(values.finish()),
             (Values::Interval(values), _) => Arc::new(values.finish()),
             (Values::Bytes(values), DataType::Utf8View) => {
                 Arc::new(values.finish().to_string_view()?)
@@ -215,6 +235,16 @@ fn interval(mut bytes: &[u8]) -> Result<IntervalMonthDayNano, Fault> {
     Ok(IntervalMonthDayNano::new(months, days, nanos))
 }
 
+/// The decimal places of a `numeric`, without trailing zeros. Its last digit is not zero.
+fn count_places(mut bytes: &[u8]) -> Result<i8, Fault> {
+    let [count, weight, _sign, _shown_scale] =
+        [(); 4].map(|()| take(&mut bytes).map(i16::from_be_bytes));
+    let Some(last) = bytes.last_chunk().copied().map(u16::from_be_bytes) else { return Ok(0) };
+    let zero_count = [10, 100, 1000].iter().filter(|power| last.is_multiple_of(**power)).count();
+    let place_count = 4 * (i32::from(count?) - 1 - i32::from(weight?)) - zero_count as i32;
+    i8::try_from(place_count.max(0)).ok().filter(|it| *it <= DECIMAL128_MAX_SCALE).ok_or(TOO_LONG)
+}
+
 /// A `numeric` has digits to the base 10,000. Its weight is the exponent of the first.
 fn decimal(mut bytes: &[u8], scale: i8) -> Result<i128, Fault> {
     let [_count, weight, sign, _shown_scale] =
@@ -222,20 +252,23 @@ fn decimal(mut bytes: &[u8], scale: i8) -> Result<i128, Fault> {
     let sign = match sign? {
         0 => 1,
         0x4000 => -1,
-        _ => return Err("a value is NaN"),
+        _ => return Err("a value is NaN or infinity"),
     };
     let mut exponent = 4 * i32::from(weight?) + i32::from(scale);
     let mut number: i128 = 0;
     for digit in bytes.as_chunks::<2>().0 {
         let digit = i128::from(u16::from_be_bytes(*digit));
-        let power = 10_i128.checked_pow(exponent.unsigned_abs()).ok_or(MALFORMED)?;
+        let power = 10_i128.checked_pow(exponent.unsigned_abs()).ok_or(TOO_LONG)?;
         let part = match exponent {
             0.. => digit.checked_mul(power),
             _ if digit % power == 0 => Some(digit / power),
             _ => None,
         };
-        number = part.and_then(|part| number.checked_add(part)).ok_or(MALFORMED)?;
+        number = part.and_then(|part| number.checked_add(part)).ok_or(TOO_LONG)?;
         exponent -= 4;
+    }
+    if number >= 10_i128.pow(DECIMAL128_MAX_PRECISION.into()) {
+        return Err(TOO_LONG);
     }
     Ok(sign * number)
 }

@@ -6,6 +6,7 @@
 //! snapshot    one transaction for each server, which all scans of a statement see
 //! table       the columns of a table or query, and the ranges in which it is read
 //! filters     the conditions that mean the same on the server
+//! scales      the decimal places of a `numeric` that declares none
 //! scan        binary COPY, which `types` and `decode` turn into batches
 //! ```
 //!
@@ -18,6 +19,7 @@ mod connection;
 mod decode;
 mod filters;
 mod parameters;
+mod scales;
 mod scan;
 mod snapshot;
 mod table;
@@ -25,5 +27,7 @@ mod tls;
 mod types;
 
 pub use self::parameters::{Defaults, Server, VARIABLES};
+pub use self::scales::NumericScales;
+pub use self::scan::has_open_scales;
 pub use self::snapshot::Snapshots;
 pub use self::table::{PostgresTable, Relation};

@@ -20,12 +20,13 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties,
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::error::{Detail, Error, ErrorCode, Result};
 use swath_common::notes::{Counts, Notes};
 use tokio_postgres::CopyOutStream;
 
 use super::connection::{Connection, quote_name};
 use super::decode::{Decoder, Fault, MALFORMED, take, take_value};
+use super::scales::NumericScales;
 use super::snapshot::Snapshot;
 use super::table::Column;
 
@@ -38,6 +39,9 @@ const BATCH_LEN_MAX_BYTES: usize = 8 << 20;
 pub(crate) struct Scan {
     pub(crate) snapshot: Arc<Snapshot>,
     pub(crate) shown: String,
+    /// What follows FROM.
+    pub(crate) relation: String,
+    pub(crate) scales: NumericScales,
     /// One for each task.
     pub(crate) queries: Vec<String>,
     pub(crate) schema: SchemaRef,
@@ -64,6 +68,12 @@ impl PostgresScanExec {
         );
         PostgresScanExec { scan: Arc::new(scan), properties: Arc::new(properties) }
     }
+}
+
+/// Whether an operator is a scan that can ask its statement to start again, for a larger scale.
+pub fn has_open_scales(node: &Arc<dyn ExecutionPlan>) -> bool {
+    let is_open = |column: &Column| column.encoding.has_open_scale();
+    node.downcast_ref::<PostgresScanExec>().is_some_and(|it| it.scan.columns.iter().any(is_open))
 }
 
 impl DisplayAs for PostgresScanExec {
@@ -167,6 +177,7 @@ impl CopyOut {
         if row_count == 0 {
             return Ok(None);
         }
+        self.check_scales()?;
         Counts::bump(&self.scan.notes.counts().rows_read, row_count as u64);
         let schema = &self.scan.schema;
         let columns = self.decoders.iter_mut().zip(schema.fields());
@@ -174,6 +185,26 @@ impl CopyOut {
         let options = RecordBatchOptions::new().with_row_count(Some(row_count));
         let columns = columns.collect::<Result<_, _>>()?;
         Ok(Some(RecordBatch::try_new_with_options(Arc::clone(schema), columns, &options)?))
+    }
+
+    /// Fails if values have more decimal places than their columns, and records how many.
+    fn check_scales(&self) -> Result<()> {
+        let mut first = None;
+        for (position, decoder) in self.decoders.iter().enumerate() {
+            if let Some(scale) = decoder.larger_scale() {
+                self.scan.scales.raise(
+                    &self.scan.relation,
+                    &self.scan.columns[position].name,
+                    scale,
+                );
+                first.get_or_insert(position);
+            }
+        }
+        if first.is_none() {
+            return Ok(());
+        }
+        let error = self.invalid(first, "a value has more decimal places than the earlier ones");
+        Err(error.with_detail(Detail::LargerScale))
     }
 
     /// Returns the number of rows in a message. A fault may have the position of its column.

@@ -11,6 +11,7 @@ use tokio::sync::Mutex;
 
 use super::connection::{Connection, quote_text};
 use super::parameters::Server;
+use super::scales::NumericScales;
 
 /// The first connection holds a lock on each table. A change of its definition waits for that, and
 /// a scan would wait behind it forever.
@@ -18,11 +19,19 @@ const LIMIT_LOCK_WAIT: &str = "SET LOCAL lock_timeout = '30s'";
 
 /// The snapshots of one statement, one for each server. Its clones share them.
 #[derive(Debug, Clone, Default)]
-pub struct Snapshots(Arc<Mutex<Vec<Arc<Snapshot>>>>);
+pub struct Snapshots {
+    taken: Arc<Mutex<Vec<Arc<Snapshot>>>>,
+    pub(crate) scales: NumericScales,
+}
 
 impl Snapshots {
+    /// The snapshots of a new attempt at a statement.
+    pub fn new(scales: NumericScales) -> Self {
+        Snapshots { taken: Arc::default(), scales }
+    }
+
     pub(crate) async fn get(&self, server: &Server) -> Result<Arc<Snapshot>> {
-        let mut snapshots = self.0.lock().await;
+        let mut snapshots = self.taken.lock().await;
         if let Some(known) = snapshots.iter().find(|it| it.connection.server == *server) {
             return Ok(Arc::clone(known));
         }

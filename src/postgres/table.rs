@@ -11,13 +11,13 @@ use datafusion::physical_plan::ExecutionPlan;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::forward_scan;
 use swath_common::logical_type::LogicalTypes;
-use swath_common::notes::{NoteKind, Notes};
+use swath_common::notes::Notes;
 use swath_common::units::unique_names;
-use tokio_postgres::types::Type;
 
 use super::connection::quote_name;
 use super::filters::Filters;
 use super::parameters::Server;
+use super::scales::NumericScales;
 use super::scan::{PostgresScanExec, Scan};
 use super::snapshot::{Snapshot, Snapshots};
 use super::types::Encoding;
@@ -67,8 +67,6 @@ pub(crate) struct Column {
     /// Its name in the SQL that is sent.
     pub(crate) alias: String,
     pub(crate) encoding: Encoding,
-    /// Whether it has numbers that are read as strings.
-    is_long_numeric: bool,
 }
 
 /// A relation at the snapshot of a statement.
@@ -78,6 +76,7 @@ pub struct PostgresTable {
     origin: Origin,
     columns: Vec<Column>,
     schema: SchemaRef,
+    scales: NumericScales,
     notes: Notes,
 }
 
@@ -129,15 +128,16 @@ impl PostgresTable {
         let names = unique_names(prepared.columns().iter().map(|it| it.name().to_string()));
         let described = prepared.columns().iter().zip(names).enumerate();
         let columns = Vec::from_iter(described.map(|(position, (column, name))| {
-            let encoding = Encoding::new(column.type_(), column.type_modifier());
-            let is_long_numeric = *column.type_() == Type::NUMERIC && encoding == Encoding::AsText;
-            Column { name, alias: format!("c{}", position + 1), encoding, is_long_numeric }
+            let needed_scale = snapshots.scales.get(&origin.sql, &name);
+            let encoding = Encoding::new(column.type_(), column.type_modifier(), needed_scale);
+            Column { name, alias: format!("c{}", position + 1), encoding }
         }));
         let zone = Arc::from(zone);
         let fields =
             columns.iter().map(|it| Field::new(&it.name, it.encoding.data_type(&zone), true));
         let schema = Arc::new(Schema::new(Vec::from_iter(fields)));
-        Ok(PostgresTable { snapshot, origin, columns, schema, notes })
+        let scales = snapshots.scales.clone();
+        Ok(PostgresTable { snapshot, origin, columns, schema, scales, notes })
     }
 
     /// Which of its strings are JSON or UUIDs.
@@ -173,14 +173,6 @@ impl PostgresTable {
     ) -> datafusion::common::Result<Arc<dyn ExecutionPlan>> {
         let positions = projection.cloned().unwrap_or_else(|| (0..self.columns.len()).collect());
         let columns = Vec::from_iter(positions.iter().map(|at| self.columns[*at].clone()));
-        for Column { name, .. } in columns.iter().filter(|column| column.is_long_numeric) {
-            let message = format!(
-                "`{name}` is a numeric that no DECIMAL can always hold, so it is read as VARCHAR; \
-                 to compute with it, cast it: {}::DECIMAL(38, 10)",
-                quote_name(name)
-            );
-            self.notes.add(NoteKind::Difference, message);
-        }
         let conditions = filters.iter().map(|filter| {
             let lost = || Error::internal("a pushed filter cannot be sent to PostgreSQL");
             self.filters().translate(filter).ok_or_else(lost)
@@ -199,6 +191,8 @@ impl PostgresTable {
         Ok(Arc::new(PostgresScanExec::new(Scan {
             snapshot: Arc::clone(&self.snapshot),
             shown: self.origin.shown.clone(),
+            relation: self.origin.sql.clone(),
+            scales: self.scales.clone(),
             queries: queries.collect(),
             schema: Arc::new(self.schema.project(&positions)?),
             columns,

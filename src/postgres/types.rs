@@ -6,6 +6,9 @@ use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, IntervalU
 use swath_common::logical_type::LogicalType;
 use tokio_postgres::types::{Kind, Type};
 
+/// The least scale of a `numeric` that declares none. It suits amounts of money.
+const OPEN_SCALE_MIN: i8 = 2;
+
 /// A binary format of PostgreSQL that we decode.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Encoding {
@@ -19,6 +22,8 @@ pub(crate) enum Encoding {
     Decimal {
         precision: u8,
         scale: i8,
+        /// Whether the declaration allows values that this DECIMAL cannot hold.
+        is_open: bool,
     },
     Date,
     Time,
@@ -41,8 +46,9 @@ pub(crate) enum Encoding {
 }
 
 impl Encoding {
-    /// `modifier` has the precision and the scale of a `numeric`, or is -1.
-    pub(crate) fn new(data_type: &Type, modifier: i32) -> Self {
+    /// `modifier` has the precision and the scale of a `numeric`, or is -1. If those fit no
+    /// DECIMAL, it gets at least `needed_scale`.
+    pub(crate) fn new(data_type: &Type, modifier: i32, needed_scale: i8) -> Self {
         match (data_type, data_type.kind()) {
             (&Type::BOOL, _) => Encoding::Boolean,
             (&Type::INT2, _) => Encoding::Int16,
@@ -51,7 +57,7 @@ impl Encoding {
             (&Type::OID, _) => Encoding::Oid,
             (&Type::FLOAT4, _) => Encoding::Float32,
             (&Type::FLOAT8, _) => Encoding::Float64,
-            (&Type::NUMERIC, _) => Encoding::decimal(modifier).unwrap_or(Encoding::AsText),
+            (&Type::NUMERIC, _) => Encoding::decimal(modifier, needed_scale),
             (&Type::DATE, _) => Encoding::Date,
             (&Type::TIME, _) => Encoding::Time,
             (&Type::TIMESTAMP, _) => Encoding::Timestamp,
@@ -66,8 +72,8 @@ impl Encoding {
             (&Type::NAME, _) | (_, Kind::Enum(_)) => Encoding::Label,
             // Their subscripts start at 0.
             (&Type::INT2_VECTOR | &Type::OID_VECTOR, _) => Encoding::AsText,
-            (_, Kind::Domain(base)) => Encoding::new(base, modifier),
-            (_, Kind::Array(item)) => match Encoding::new(item, modifier) {
+            (_, Kind::Domain(base)) => Encoding::new(base, modifier, needed_scale),
+            (_, Kind::Array(item)) => match Encoding::new(item, modifier, needed_scale) {
                 Encoding::AsText => Encoding::AsText,
                 item => Encoding::Array(Box::new(item)),
             },
@@ -75,15 +81,32 @@ impl Encoding {
         }
     }
 
-    /// `None` unless every value of such a `numeric` fits a DECIMAL.
-    fn decimal(modifier: i32) -> Option<Self> {
-        let bits = modifier.checked_sub(4).filter(|bits| *bits >= 0)?;
+    fn decimal(modifier: i32, needed_scale: i8) -> Self {
+        let open = |scale: i8| Encoding::Decimal {
+            precision: DECIMAL128_MAX_PRECISION,
+            scale: scale.max(needed_scale),
+            is_open: true,
+        };
+        let Some(bits) = modifier.checked_sub(4).filter(|bits| *bits >= 0) else {
+            return open(OPEN_SCALE_MIN);
+        };
         // The scale has 11 bits and a sign. It may be negative, or exceed the precision.
         let scale = ((bits & 0x7ff) ^ 0x400) - 0x400;
-        let precision = ((bits >> 16) - scale.min(0)).max(scale);
-        let precision =
-            u8::try_from(precision).ok().filter(|it| *it <= DECIMAL128_MAX_PRECISION)?;
-        Some(Encoding::Decimal { precision, scale: scale.max(0) as i8 })
+        match u8::try_from(((bits >> 16) - scale.min(0)).max(scale)) {
+            Ok(precision @ ..=DECIMAL128_MAX_PRECISION) => {
+                Encoding::Decimal { precision, scale: scale.max(0) as i8, is_open: false }
+            }
+            _ => open(scale.clamp(0, OPEN_SCALE_MIN.into()) as i8),
+        }
+    }
+
+    /// Whether a value can need a larger scale.
+    pub(crate) fn has_open_scale(&self) -> bool {
+        match self {
+            Encoding::Decimal { is_open, .. } => *is_open,
+            Encoding::Array(item) => item.has_open_scale(),
+            _ => false,
+        }
     }
 
     pub(crate) fn data_type(&self, zone: &Arc<str>) -> DataType {
@@ -94,7 +117,7 @@ impl Encoding {
             Encoding::Int64 | Encoding::Oid => DataType::Int64,
             Encoding::Float32 => DataType::Float32,
             Encoding::Float64 => DataType::Float64,
-            Encoding::Decimal { precision, scale } => DataType::Decimal128(*precision, *scale),
+            Encoding::Decimal { precision, scale, .. } => DataType::Decimal128(*precision, *scale),
             Encoding::Date => DataType::Date32,
             Encoding::Time => DataType::Time64(TimeUnit::Microsecond),
             Encoding::Timestamp => DataType::Timestamp(TimeUnit::Microsecond, None),

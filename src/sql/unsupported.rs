@@ -29,6 +29,7 @@ use super::binder::CUBE_KEYS_MAX;
 use super::desugar::to_char::unknown_pattern;
 use super::statement::Statement;
 use crate::ast::visit::{result, visit_relations, walk};
+use crate::types::explicit_casts::DATE_HINT;
 
 /// Checks the queries and expressions of a statement.
 ///
@@ -137,6 +138,12 @@ fn check_open_signature(name: &str, mut types: impl Iterator<Item = DataType>) -
             let error = Error::sql(format!("`{name}` requires an argument"));
             Err(error.with_code(ErrorCode::UndefinedFunction))
         }
+        "to_date" => match types.next().filter(DataType::is_numeric) {
+            Some(given) => {
+                Err(wrong_argument_type(name, "a string or a timestamp", &given).hint(DATE_HINT))
+            }
+            None => Ok(()),
+        },
         "to_timestamp_seconds"
         | "to_timestamp_millis"
         | "to_timestamp_micros"

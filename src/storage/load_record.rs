@@ -135,6 +135,7 @@ pub struct ColumnEntry {
 }
 
 /// The `address` or `origin` of a file from which another statement than a load may have added rows.
+/// A lookup of a load also has one of its `content`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Trace(pub u64);
 

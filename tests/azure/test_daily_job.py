@@ -63,7 +63,7 @@ def test_the_daily_job(connection_string, tmp_path):
     def run_job(succeeds=True):
         values = ["inbox=az://shop/raw/", "fixes=az://shop/fixes.csv", "gone=737", "report=az://shop/revenue.csv"]
         flags = [part for value in values for part in ("-P", value)]
-        return swath(file_of_guide("daily.sql"), "--fatal-notes", *flags, succeeds=succeeds)
+        return swath(file_of_guide("daily.sql"), *flags, succeeds=succeeds)
 
     def report():
         return container.download_blob("revenue.csv").readall().decode().splitlines()[1:]

@@ -130,7 +130,7 @@ fn widened_types_are_cached_across_processes() {
         let _ = writeln!(text, "{},{row}", if row == 50_000 { "odd" } else { "1" });
     }
     write_old(&path, &text, 60);
-    let sql = format!("SELECT min(a) FROM '{}'", path.display());
+    let sql = format!("SELECT count(DISTINCT a) FROM '{}'", path.display());
     let first = engine(&cache, |builder| builder).query(&sql).expect("answers");
     let second = engine(&cache, |builder| builder).query(&sql).expect("answers");
     assert_eq!(first.to_string(), second.to_string());
@@ -142,7 +142,7 @@ fn widened_types_are_cached_across_processes() {
     // Sampling all rows finds the value before execution.
     let call = format!("read_csv('{}', sample_size => -1)", path.display());
     let plain = Engine::open().expect("opens");
-    let third = plain.query(&format!("SELECT min(a) FROM {call}")).expect("answers");
+    let third = plain.query(&format!("SELECT count(DISTINCT a) FROM {call}")).expect("answers");
     assert_eq!(first.batches(), third.batches());
     assert!(has_note(&third, "VARCHAR because of 'odd'"), "{:?}", third.notes());
 }
@@ -270,12 +270,13 @@ fn a_value_that_did_not_fit_one_type_may_fit_a_wider_one() {
     }
     // A deleted file no longer affects the type, even in the same session.
     let word = |row: u32| if row == 60_000 { "n.a.".into() } else { (row % 100 + 1).to_string() };
-    let sql = format!("SELECT max(a) FROM '{}'", dir.path().join("w.csv").display());
+    let sql =
+        format!("SELECT typeof(first(a)), count(a) FROM '{}'", dir.path().join("w.csv").display());
     let shell = engine(&cache, |builder| builder);
     write_old(&dir.path().join("w.csv"), &rows("a,b", word), 60);
-    assert!(query_with_notes(&shell, &sql).contains("n.a."));
+    assert!(query_with_notes(&shell, &sql).contains("VARCHAR"));
     write_old(&dir.path().join("w.csv"), &rows("a,b", |row| (row % 100 + 1).to_string()), 50);
-    assert!(query_with_notes(&shell, &sql).contains("100"));
+    assert!(query_with_notes(&shell, &sql).contains("BIGINT"));
 }
 
 /// A different file with the same name, size and modification time.

@@ -199,7 +199,7 @@ class Generator:
     def load(self) -> Step:
         self.load_count += 1
         rows = f"FROM gen({self.load_count * 1000}, {self.load_count * 1000 + 30}, 1, 0)"
-        loads = "; COPY INTO @t FROM 'raw'" * self.random.randint(1, 2)
+        loads = "; COPY INTO @t FROM 'raw' (ON_UNRECORDED 'load')" * self.random.randint(1, 2)
         sql = f"COPY ({rows}) TO 'raw/{self.load_count}.parquet'{loads}"
         return Step(sql, f"INSERT INTO @t BY NAME {rows}", ends_history=True)
 

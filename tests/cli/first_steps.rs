@@ -22,13 +22,14 @@ fn unrelated_tables_are_reported_and_evolving_schemas_are_not() {
         (["a", "a,b,c,d,e", "E,D,C"], false),
         (["id,old", "id,new", "id,new"], false),
         (["a,b,c,d", "e,f,g,h", "c,d,e,f"], false),
+        (["a,b,c,d,e,f,g", "a,b,c,column4,column5,column6", "a,b,c,d,e,f,g"], false),
     ] {
         let [a, b, c] =
             headers.map(|line| format!("{line}\n{}\n", line.replace(char::is_alphabetic, "1")));
         let files = [("a.csv", a.as_str()), ("b.csv", b.as_str()), ("c.csv", c.as_str())];
         let text = run(&files, &["-csv", "SELECT count(*) AS n FROM '.'"]);
         assert!(text.starts_with("n\n3\n"), "{text}");
-        assert_eq!(text.contains("unrelated tables"), is_unrelated, "{headers:?}: {text}");
+        assert_eq!(text.contains("share few or no columns"), is_unrelated, "{headers:?}: {text}");
     }
 }
 

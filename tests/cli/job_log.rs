@@ -48,11 +48,10 @@ fn fatal_notes_are_all_shown_and_can_be_allowed() {
     let dir = project();
     assert!(run(dir.path(), &["COPY INTO 'lake' FROM 'raw'"]).0);
     fs::write(dir.path().join("raw/b.csv"), "id\n3\n4\nbad\n").expect("writes");
-    fs::copy(dir.path().join("raw/a.csv"), dir.path().join("raw/c.csv")).expect("copies");
-    let load = "COPY INTO 'lake' FROM 'raw' (ON_ERROR 'reject'); SELECT 1 AS code";
+    let load = "COPY INTO 'lake' FROM read_csv(['raw', 'raw/a.csv']) (ON_ERROR 'reject'); SELECT 1 AS code";
     let (succeeded, error) = run(dir.path(), &["--fatal-notes", load]);
     assert!(!succeeded && !error.contains("SELECT 1"), "{error}");
-    for part in ["b.csv has no column", "c.csv", "--allow-notes duplicate,missing_column"] {
+    for part in ["b.csv has no column", "file twice", "--allow-notes duplicate,missing_column"] {
         assert!(error.contains(part), "{error}");
     }
     assert!(!dir.path().join("lake_rejects").exists());

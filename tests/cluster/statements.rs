@@ -197,7 +197,10 @@ fn a_late_value_widens_its_column_on_the_executors() {
         text += &format!("{id},{value}\n");
     }
     std::fs::write(dir.path().join("a.csv"), text).expect("written");
-    let sql = format!("SELECT v, count(*) FROM '{}' GROUP BY v ORDER BY v", dir.path().display());
+    let sql = format!(
+        "SELECT v, count(*) FROM '{}' GROUP BY v ORDER BY count(*) DESC",
+        dir.path().display()
+    );
     let answer = engine().query(&sql).expect("an answer");
     assert_eq!(crate::slt::rows(&answer).last().expect("rows")[0], "oops");
     assert!(answer.notes().iter().any(|note| note.kind == NoteKind::Widened));

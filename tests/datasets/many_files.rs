@@ -74,7 +74,9 @@ fn a_column_that_drifts_leaves_pruning_on() {
         assert!(plan.contains("1 of 2 files"), "{old}, {filter}: {plan}");
         it.run("CREATE TABLE t AS FROM '$d'");
         for filter in some_of([filter, &format!("NOT ({filter})"), "v IS NULL", "true"]) {
-            let sql = format!("SELECT count(*), count(v), min(v), max(v) FROM $t WHERE {filter}");
+            let v = if new == "'x'" { "v::VARCHAR" } else { "v" };
+            let sql =
+                format!("SELECT count(*), count(v), min({v}), max({v}) FROM $t WHERE {filter}");
             assert_eq!(
                 it.text(&sql.replace("$t", "'$d'")),
                 it.text(&sql.replace("$t", "t")),

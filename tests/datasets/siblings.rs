@@ -87,7 +87,7 @@ fn the_last_of_many_files_decides_a_type() {
     let mut files: Vec<String> = (0..600).map(|n| format!("a,b,c\n{n},{n},01/02/2024\n")).collect();
     files.push("a,b,c\n1.5,07,1/13/2024\n".into());
     let sql = "SELECT typeof(max(a)), min(b) FILTER (a = 1.5), min(c), count(*) FROM '$d'";
-    check(&files, sql, "DOUBLE 07 2024-01-02 601", "'07'");
+    check(&files, sql, "DOUBLE 07 2024-01-02 601", "");
     let compressed = [gzip("a,b\n1,2\n3,4\n"), gzip(&format!("a,b\n{}", "5,6\n".repeat(70_000)))];
     check(&compressed, "SELECT sum(a) FROM '$d'", "350004", "");
 }
@@ -114,8 +114,7 @@ fn a_weak_header_follows_the_siblings() {
     check(&["Albania,008\n", codes], count, "5", "first line as data");
     let sum = "SELECT sum(qty) FROM '$d'";
     check(&["pet,qty\nant,3\n", "bee,4\ncat,9\n"], sum, "16", "took the column names");
-    check(&["pet,qty\nant,3\n", "4,bee\n9,cat\n"], sum, "3", "read as different columns");
-    check(&["ant,3\nbee,4\n", "pet,qty\ncat,9\n"], sum, "9", "read as different columns");
+    check(&["pet,qty\nant,3\n", "4,bee\n9,cat\n"], sum, "3", "but not its header");
 }
 
 #[test]

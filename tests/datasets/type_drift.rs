@@ -164,6 +164,20 @@ fn widening_is_a_warning_only_if_values_may_change() {
 }
 
 #[test]
+fn integers_that_double_would_round_stop_only_what_uses_them() {
+    let table = Table::of_values(&["9007199254740993", "2.5::DOUBLE"]);
+    assert_eq!(table.error("SELECT max(c) FROM @").code(), ErrorCode::AmbiguousInput);
+    for sql in [
+        "SELECT sum(v) FROM @",
+        "SELECT max(c) FROM @ WHERE k = 1",
+        "SELECT max(c) FROM read_parquet(@, types => {'c': 'DOUBLE'})",
+        "SELECT c FROM read_parquet(@, types => {'c': 'VARCHAR'}) WHERE v = 0",
+    ] {
+        table.text(sql);
+    }
+}
+
+#[test]
 fn the_last_of_many_json_files_counts_like_the_first() {
     for last in [r#"{"id":1}"#, r#"{"id":0.5}"#, r#"{"new":1}"#, r#"{"u":{"new":1}}"#, "[7, 8]"] {
         let parts: Vec<_> = (0..40).map(|id| format!(r#"{{"id":{id},"u":{{"a":1}}}}"#)).collect();

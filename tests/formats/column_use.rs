@@ -13,6 +13,14 @@ fn check(sql: &str, phrase: &str, is_expected: bool) {
     assert_eq!((run.code, run.stderr.contains(phrase)), (0, is_expected), "{sql}\n{}", run.stderr);
 }
 
+/// Checks whether a statement fails with an error that contains a phrase, or else succeeds.
+#[track_caller]
+fn check_error(sql: &str, phrase: &str, is_expected: bool) {
+    let run = swath(&[sql]);
+    assert_eq!(run.code != 0, is_expected, "{sql}\n{}", run.stderr);
+    assert!(!is_expected || run.stderr.contains(phrase), "{sql}\n{}", run.stderr);
+}
+
 #[test]
 fn a_note_about_a_column_needs_a_statement_that_uses_it() {
     for (query, is_used) in [
@@ -42,13 +50,11 @@ fn a_note_about_a_file_needs_a_statement_that_reads_it() {
 }
 
 #[test]
-fn numbers_in_json_strings_can_be_summed_and_sorting_them_gives_a_note() {
+fn numbers_in_json_strings_can_be_summed() {
     let file = "'testdata/column_use/quoted_numbers.jsonl'";
     let run =
         swath(&["--format", "csv", &format!("SELECT sum(p) AS s FROM {file} WHERE id <> 'x'")]);
     assert_eq!(run.stdout, "s\n20.0\n", "{}", run.stderr);
-    check(&format!("SELECT max(p) FROM {file}"), "strings that look like numbers", true);
-    check(&format!("FROM {file}"), "strings that look like numbers", false);
 }
 
 #[test]
@@ -63,14 +69,15 @@ fn sorting_a_column_with_a_stray_value_names_it() {
         ("SELECT max(item) FROM $ WHERE price = '9'", false),
         ("SELECT id FROM $ ORDER BY TRY_CAST(price AS DOUBLE)", false),
     ] {
-        check(&query.replace('$', STRAY), phrase, is_sorted);
+        check_error(&query.replace('$', STRAY), phrase, is_sorted);
     }
 }
 
 #[test]
-fn sorting_fields_among_other_strings_gives_a_note() {
-    check(&format!("SELECT max(coalesce(price, 'none')) FROM {ORDERS}"), "alphabetically", true);
-    check(&format!("SELECT price || '' FROM {ORDERS} ORDER BY price"), "alphabetically", false);
+fn sorting_fields_among_other_strings_fails() {
+    let phrase = "combined with strings";
+    check_error(&format!("SELECT max(coalesce(price, 'none')) FROM {ORDERS}"), phrase, true);
+    check_error(&format!("SELECT price || '' FROM {ORDERS} ORDER BY price"), phrase, false);
 }
 
 #[test]
@@ -104,7 +111,6 @@ fn standard_input_is_still_read_once() {
     assert_eq!(run("SELECT price || '' AS p FROM stdin", prices).stdout, "p\n$1.50\n$2.00\n");
     let stray = "n\n1\n10\nabout 2\n9\n";
     let sorted = run("SELECT min(n) AS n FROM stdin", stray);
-    assert_eq!(sorted.stdout, "n\n1\n");
     for failed in
         [run("SELECT sum(n) FROM stdin", stray), run("FROM stdin WHERE n > 1", stray), sorted]
     {

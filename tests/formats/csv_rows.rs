@@ -141,9 +141,13 @@ impl Table {
 
 /// Checks that the file is read as these rows.
 fn check(engine: &Engine, path: &Path, expected: &[Row], seed: u64) {
+    check_source(engine, path, &format!("'{}'", path.display()), expected, seed);
+}
+
+fn check_source(engine: &Engine, path: &Path, source: &str, expected: &[Row], seed: u64) {
     let text = std::fs::read_to_string(path).expect("read");
     let shown = &text[text.floor_char_boundary(text.len().saturating_sub(1000))..];
-    let answer = engine.query(&format!("FROM '{}'", path.display()));
+    let answer = engine.query(&format!("FROM {source}"));
     let answer = answer.unwrap_or_else(|error| panic!("seed {seed}: {error}\n{shown}"));
     let mut rows: Vec<Row> = Vec::new();
     for batch in answer.batches() {
@@ -243,7 +247,7 @@ fn a_header_that_only_quotes_identify_has_a_note() {
         std::fs::write(&path, format!("{first}\n{rows}")).expect("written");
         let stderr = swath(&[&format!("FROM '{}'", path.display())]).stderr;
         assert_eq!(
-            stderr.contains("if it is data: header => false"),
+            stderr.contains("to read it as data: header => false"),
             has_note,
             "{first}: {stderr}"
         );
@@ -279,7 +283,9 @@ fn true_totals_and_footers_are_skipped() {
         text += ["", "\nSource: shop\n", ",,\n* see below,,\n", "(9 rows)\n"][random.below(4)];
         let path = dir.path().join(format!("{seed}.csv"));
         std::fs::write(&path, text).expect("written");
-        check(&engine, &path, &rows, seed);
+        let options = if has_subtotals { ", totals => 'skip'" } else { "" };
+        let source = format!("read_csv('{}'{options})", path.display());
+        check_source(&engine, &path, &source, &rows, seed);
     }
 }
 

@@ -35,43 +35,37 @@ fn check(cases: &[(&str, &str, &str)]) {
 }
 
 #[test]
-fn totals_are_skipped() {
+fn last_totals_are_skipped() {
     let rows = "k,n/a,15/b,22/c,40";
     check(&[
         ("k,n/a,15/b,22/c,40/Total,77/", rows, "skipped line 5 ('Total,77')"),
         ("k;n/a;15/b;22/c;40/;/合計;77/", rows, "skip_footer => 0"),
         ("k,n/a,15/b,22/c,40/Total,77/Average,25.7/", rows, "and 1 more line"),
-        ("k,n/Subtotal,37/a,15/b,22/Subtotal,101/c,40/d,61/", "k,n/a,15/b,22/c,40/d,61", "line 2"),
         ("k,n/a,1.4/b,2.4/c,40.4/Total,44.3/", "k,n/a,1.4/b,2.4/c,40.4", "skipped line 5"),
-        ("k,n/Grand Total,77/a,15/b,22/c,40/", rows, "skipped line 2"),
-        ("k,n/a,15/b,22/Subtotal,37/c,40/Subtotal,40/Total,77/", rows, "skipped subtotal rows"),
-        ("r,k,n/E,a,1/E,b,2/E Total,,3/W,c,4/W Total,,4/", "r,k,n/E,a,1/E,b,2/W,c,4", "line 4"),
     ]);
 }
 
 #[test]
 fn rows_that_may_be_data_are_kept() {
     for (text, note) in some_of([
-        ("company,n/Shell,300/BP,200/Total,180", "to skip it: skip_footer => 1"),
+        ("company,n/Shell,300/BP,200/Total,180", ""),
         ("company,n/Shell,300/Total,180/BP,200", ""),
         ("title,year/Alien,1979/Up,2009/Total Recall,1990", ""),
         ("y,sex,n/1,M,10/1,F,12/1,Total,22/2,M,11/2,F,13/2,Total,24", "line 4"),
-        ("k,n/a,1/b,2/,3", "line 4"),
+        ("k,n/a,1/b,2/,3", ""),
         ("k,n/a,1/b,5/zoe,", ""),
-        ("k,n/a,15/b,22/c,40/,77", "to skip it: skip_footer => 1"),
-        ("k,n/a,1/b,2/Total,3/c,5", "WHERE \"k\" IS DISTINCT FROM 'Total'"),
-        ("id,k,n/1,a,15/2,b,22/Total,,99", "skip_footer => 1"),
-        ("id,name,team,n/1,Ana,red,10/2,Bo,blue,20/3,Cy,red,15/4,Suma,,12", "line 5"),
+        ("k,n/a,15/b,22/c,40/,77", "totals => 'skip'"),
+        ("k,n/a,1/b,2/Total,3/c,5", "totals => 'skip'"),
+        ("id,k,n/1,a,15/2,b,22/Total,,99", "totals => 'skip'"),
+        ("id,name,team,n/1,Ana,red,10/2,Bo,blue,20/3,Cy,red,15/4,Suma,,12", ""),
         ("id,name,team,n/1,Ana,red,1/2,Bo,blue,2/3,Suma,,3", "line 4"),
         ("d,to,n,memo/2024-01-02,A,100,x/2024-01-03,B,400,x/2024-01-04,C,500,", ""),
         ("k,c,n/mug,white,4/bag,blue,7/Printed shirt,red,", ""),
         ("k,c,n/mug,white,4/bag,blue,7/Source: shop,,", "skip_footer => 1"),
         ("k,c,n/mug,red,4/Source: shop,,/Total Care soap,red,3/Total Care gel,red,2", ""),
-        ("size,n/M,/38,4/40,5", "header => false"),
         ("size,n/XL,few/38,4/40,5", "line 2"),
-        ("a,b/--,/1,2/3,4", "line 2"),
         ("size,k/XL,a/40,b/,/42,c", "line 4"),
-        ("a,b/x,y/,/z,w", "WHERE \"a\" IS NOT NULL"),
+        ("a,b/x,y/,/z,w", "has only empty fields"),
         ("town,2023,2024/Ash,1620,1710/Elm,940,1010/Oak,2480,2530", ""),
         ("a,b/1,/,x/,/2,y", "line 4 (',') has only empty fields"),
         ("full name/Ann Lee/Bob Ray", ""),
@@ -180,7 +174,8 @@ fn the_notes_of_many_files_are_merged() {
         write(dir.path(), &format!("{day}.csv"), text.as_bytes());
     }
     let location = dir.path().display();
-    let notes = query(&format!("SELECT sum(n) FROM '{location}'")).stderr;
+    let notes =
+        query(&format!("SELECT sum(n) FROM read_csv('{location}', totals => 'skip')")).stderr;
     assert_eq!(notes.lines().count(), 2, "{notes}");
     assert!(notes.contains("8 similar notes") && notes.contains("9 times"), "{notes}");
     assert!(notes.contains("'Subtotal,351'"), "{notes}");
@@ -245,7 +240,7 @@ fn options_override_detection() {
         ("Ana/Bo,blue,1/Cy,red,2/", "header => false, ragged => 'pad'", 3),
         ("Sales 2024//1,2,3/4,5,7/", "header => false", 2),
         ("Sales,,/,,/a,b,c/1,2,3/", "skip => 0, skip_footer => 0", 3),
-        ("k,n/a,15/b,22/Total,37/Source: shop/", "skip_footer => 1", 3),
+        ("k,n/a,15/b,22/Total,37/Source: shop/", "skip_footer => 1, totals => 'keep'", 3),
         ("# a/k,n/#A0,1/c,3/", "comment => '#'", 1),
     ] {
         let run = read_with(text, &format!(", {options}"));
@@ -261,7 +256,7 @@ fn hints_give_the_correct_rows() {
         ("k,n/#A0,1/# remark/c,3/", "", "ragged => 'reject'", Some(2)),
         ("k,n/a,1/# remark/c,3/", "", "comment => '#'", Some(2)),
         ("k,n/a,1/b,2/that is all/", "", "skip_footer => 1", Some(2)),
-        ("k,n/a,15/b,22/,37/", "", "skip_footer => 1", Some(2)),
+        ("k,n/a,15/b,22/,37/", "", "totals => 'skip'", Some(2)),
         ("k,n/,m/1,2/3,4/", "", "skip => 2, header => false, names => ['k', 'n']", Some(2)),
     ] {
         let run = read_with(text, given);
@@ -278,7 +273,7 @@ fn a_skipped_table_is_named_with_the_options_that_read_it() {
     let second = "d,x,y,z/1,2,3,4/5,6,7,9/2,2,2,2/";
     let (text, hint) = (format!("id,n/1,5/2,7//{second}"), "skip => 0, skip_footer => 5");
     let notes = read_with(&text, "").stderr;
-    assert!(notes.contains("lines 1 to 3") && notes.contains(hint), "{notes}");
+    assert!(notes.contains("starts another table") && notes.contains(hint), "{notes}");
     assert_eq!(read_with(&text, &format!(", {hint}")).stdout, "n\n2\n");
     let notes = read_with(&format!("Sales report//{second}"), "").stderr;
     assert!(notes.contains("skipped 1 line") && !notes.contains("another table"), "{notes}");
@@ -358,13 +353,14 @@ fn the_end_of_a_long_file_is_found_wherever_the_file_is() {
 fn each_total_of_a_long_file_is_checked() {
     let dir = tempfile::tempdir().expect("dir");
     let rows = "S,y,3\n".repeat(20_000);
+    // Without a result, the totals are in doubt.
     for (text, expected) in some_of([
-        (format!("A,x,10\nB,x,20\nx Total,,30\n{rows}Total Wine,,44\nS,y,1\n"), "20004,60075"),
-        (format!("A,x,10\nB,x,20\nx Total,,30\n{rows}y Total,,60000\nS,z,1\n"), "20003,60031"),
+        (format!("A,x,10\nB,x,20\nx Total,,30\n{rows}Total Wine,,44\nS,y,1\n"), ""),
+        (format!("A,x,10\nB,x,20\nx Total,,30\n{rows}y Total,,60000\nS,z,1\n"), ""),
         (format!("{rows}Total,,60000\n"), "20000,60000"),
-        (format!("{rows}Total,,90000\n"), "20001,150000"),
-        (format!("Total,,60000\n{rows}"), "20000,60000"),
-        (format!("Total,,90000\n{rows}"), "20001,150000"),
+        (format!("{rows}Total,,90000\n"), ""),
+        (format!("Total,,60000\n{rows}"), ""),
+        (format!("Total,,90000\n{rows}"), ""),
         (format!("# a\n{rows}# b\n#A0,y,5\n"), "20001,60005"),
     ]) {
         let first = if text.starts_with('#') { "# palette\n" } else { "" };
@@ -375,11 +371,13 @@ fn each_total_of_a_long_file_is_checked() {
         let compressed = write(dir.path(), "t.csv.gz", &encoder.finish().expect("compressed"));
         let select = "SELECT count(*) AS c, sum(n) AS s FROM";
         for run in [
-            query(&format!("{select} '{plain}'")),
-            query(&format!("{select} '{compressed}'")),
+            swath(&["--format", "csv", &format!("{select} '{plain}'")]),
+            swath(&["--format", "csv", &format!("{select} '{compressed}'")]),
             swath_with_input(&["--format", "csv", &format!("{select} stdin")], Some(&text)),
         ] {
-            assert_eq!(run.stdout, format!("c,s\n{expected}\n"), "{}: {}", &text[..50], run.stderr);
+            let context = format!("{}: {}", &text[..50], run.stderr);
+            assert_eq!(run.stdout.lines().nth(1).unwrap_or_default(), expected, "{context}");
+            assert_eq!(run.stderr.contains("totals => 'skip'"), expected.is_empty(), "{context}");
         }
     }
 }
@@ -417,7 +415,7 @@ fn rows_that_quoted_words_do_not_protect_read_back() {
     for (rows, options, text) in [
         ("('a', 1), ('b', 2), ('Total ', 3)", "", "a,1/b,2/'Total ','3'/"),
         ("('a', 1.5), ('b', 2.2), ('Total ', 3.7)", "", "a,1.5/b,2.2/'Total ','3.7'/"),
-        ("('a', 1), ('b', 2), ('Total ', 9)", "", "a,1/b,2/'Total ',9/"),
+        ("('a', 1), ('b', 2), ('Total ', 9)", "", "a,1/b,2/'Total ','9'/"),
         ("('a', 'x'), (NULL, NULL), ('b', 'y')", "(BOM)", "'a','x'/,/b,y/"),
         ("('a', 'x'), ('b', 'y'), ('c', 'z')", "(BOM)", "a,x/b,y/c,z/"),
         ("('a', 'x'), (chr(65279) || 'k', 'v'), ('b', 'y')", "", "a,x/'\u{feff}k',v/b,y/"),
@@ -460,17 +458,11 @@ fn rows_without_a_label_are_kept_with_a_hint_that_excludes_them() {
     for (rows, hint, expected) in [
         (format!("id,000436,/updated,1 May,/{months}"), format!("skip => 3, {names}"), "12,780"),
         (format!(",first,second/,now,before/{places}"), format!("skip => 3, {names}"), "20,210"),
-        ("a,1201,3/b,2302,4/c,4105,5/England,7609,1/".into(), "skip_footer => 1".into(), "3,7608"),
         ("a,1,1/b,–,1/c,5,1/d,–,1/".into(), "nullstr => '–'".into(), "4,6"),
         (
             format!("Mobile,5,1/x,Mobile,1/{places}"),
             "types => {'n': 'BIGINT'}, on_error => 'null'".into(),
             "22,215",
-        ),
-        (
-            "a,1201,3/b,2302,4/North,3503,7//c,5,1/".into(),
-            "WHERE \"k\" IS DISTINCT FROM 'North'".into(),
-            "3,3508",
         ),
     ] {
         let path =
@@ -482,10 +474,7 @@ fn rows_without_a_label_are_kept_with_a_hint_that_excludes_them() {
             "{rows}"
         );
         assert!(all.stderr.contains(&hint), "{rows}: {}", all.stderr);
-        let from = match hint.starts_with("WHERE") {
-            true => format!("'{path}' {hint}"),
-            false => format!("read_csv('{path}', {hint})"),
-        };
+        let from = format!("read_csv('{path}', {hint})");
         let totals = query(&format!("SELECT count(k), sum(n) FROM {from}")).stdout;
         assert_eq!(totals.lines().last(), Some(expected), "{rows}");
     }
@@ -502,7 +491,7 @@ fn rows_without_a_label_are_kept_with_a_hint_that_excludes_them() {
 #[test]
 fn a_nullstr_value_is_not_reported_as_a_header() {
     let dir = tempfile::tempdir().expect("dir");
-    let path = write(dir.path(), "t.csv", b"k,x\nr1,\nr2,foo\nr3,NA\nr4,1\n");
+    let path = write(dir.path(), "t.csv", b"k,x\nr1,5\n\nr2,foo\nr3,2\nr4,1\n");
     for (word, is_reported) in [("foo", false), ("bar", true)] {
         let run = query(&format!("SELECT k, x FROM read_csv('{path}', nullstr => '{word}')"));
         assert_eq!(run.stdout.lines().count(), 5, "{word}");

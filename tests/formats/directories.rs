@@ -66,8 +66,8 @@ fn each_file_keeps_its_notation() {
     check(
         &[iso, ("t/b.csv", "day\n4/5/2024\n")],
         "SELECT max(day) FROM 't'",
-        "4/5/2024",
-        "VARCHAR",
+        "",
+        "cannot order `day` by value",
     );
 }
 
@@ -82,7 +82,7 @@ fn keys_are_dates_as_columns_are() {
         "",
     );
     let hive = [("t/day=12-28-2024/a.csv", "v\n1\n"), ("t/day=01-15-2025/a.csv", "v\n2\n")];
-    check(&hive, "SELECT max(day) FROM 't'", "12-28-2024", "hive_types => {'day': 'DATE'}");
+    check(&hive, "SELECT max(day) FROM 't'", "", "dateformat => '%m-%d-%Y'");
     check(&hive, "SELECT sum(v) FROM 't'", "3", "");
     for option in ["hive_types => {'day': 'DATE'}", "dateformat => '%m-%d-%Y'"] {
         check(&hive, &format!("SELECT max(day) FROM read_csv('t', {option})"), "2025-01-15", "");
@@ -124,7 +124,7 @@ fn a_late_encoding_or_escape_is_read_like_an_early_one() {
 }
 
 #[test]
-fn a_quoted_field_that_swallows_rows_gets_a_warning() {
+fn a_quoted_field_that_swallows_rows_stops_a_count() {
     let name = |n| match n {
         30_000 => "\"Old form",
         30_500 => "pipe 12\"",
@@ -134,8 +134,8 @@ fn a_quoted_field_that_swallows_rows_gets_a_warning() {
     check(
         &[("t.tsv", &stray)],
         "SELECT count(*) FROM 't.tsv'",
-        "59500",
-        "(500 times, first at line 30003",
+        "",
+        "a quoted field spans lines 30002 to 30502",
     );
     check(&[("t.tsv", &stray)], "SELECT count(*) FROM read_csv('t.tsv', quote => '')", "60000", "");
     check(
@@ -157,7 +157,7 @@ fn a_hint_keeps_the_location_and_its_options() {
 }
 
 #[test]
-fn a_dataset_has_one_warning_about_totals() {
+fn one_option_decides_on_the_totals_of_all_files() {
     let numbered = (
         "t/a.csv",
         "county,precinct,who,votes\nAsh,1,Lee,237\nAsh,2,Lee,682\nAsh,Total,Lee,919\nAsh,1,Kim,164\nAsh,2,Kim,361\nAsh,Total,Kim,525\n",
@@ -165,12 +165,14 @@ fn a_dataset_has_one_warning_about_totals() {
     let named = numbered.1.replace(",1,", ",Hill,").replace(",2,", ",Lake,");
     let upper = named.replace("Total", "TOTAL");
     let files = [numbered, ("t/b.csv", &named), ("t/c.csv", &upper)];
-    let filter = r#"WHERE coalesce("precinct", '') NOT IN ('TOTAL', 'Total')"#;
-    let (_, notes) =
-        run(&files.map(|(name, text)| (name, text.as_bytes())), &["SELECT count(*) FROM 't'"]);
-    assert!(notes.contains("kept 4 such rows in 2 files, and skipped 2 proven totals"), "{notes}");
-    assert!(notes.trim_end().ends_with(filter) && notes.lines().count() == 1, "{notes}");
-    check(&files, &format!("SELECT count(*) FROM 't' {filter}"), "12", "totals");
+    check(&files, "SELECT count(*) FROM 't'", "", "read_csv('t', totals => 'skip')");
+    check(&files, "SELECT count(*) FROM read_csv('t', totals => 'skip')", "12", "skipped");
+    check(
+        &files,
+        "SELECT count(*) FROM 't' WHERE precinct NOT IN ('Total', 'TOTAL')",
+        "12",
+        "total",
+    );
 }
 
 #[test]
@@ -287,4 +289,14 @@ fn a_sheet_can_stop_at_its_first_empty_row() {
             "",
         );
     }
+}
+
+#[test]
+fn a_file_without_a_header_before_one_that_it_fits_is_a_doubt() {
+    let files = [("t/a.csv", "ant,3\nbee,4\n"), ("t/b.csv", "pet,qty\ncat,9\n")];
+    check(&files, "SELECT sum(qty) FROM 't'", "", "names => ['pet', 'qty']");
+    let by_position = "SELECT sum(qty) FROM read_csv('t', names => ['pet', 'qty'])";
+    let files = files.map(|(name, text)| (name, text.as_bytes()));
+    assert_eq!(run(&files, &[by_position]).0, "16");
+    assert_eq!(run(&files, &["SELECT count(*) FROM 't'"]).0, "3");
 }

@@ -183,3 +183,19 @@ fn a_truncated_document_is_an_error_in_every_function() {
     }
     assert!(session.query("SELECT j -> 0 FROM (VALUES ('[[1]'), ('[2]')) t(j)").is_err());
 }
+
+#[test]
+fn a_document_that_is_invalid_after_the_value_is_an_error_in_every_function() {
+    let session = Engine::open().expect("an engine").session();
+    for rest in [", oops}", r#","c":[1,]}"#, "} {}"] {
+        let document = format!(r#"'{{"a":12,"b":[3]{rest}'"#);
+        let create = format!("CREATE OR REPLACE TABLE t AS SELECT {document} AS j, '$.a' AS k");
+        session.query(&create).expect("a row");
+        for call in EXTRACTIONS {
+            let error = session.query(&format!("SELECT {call} FROM t")).expect_err(call);
+            assert!(error.message().contains("invalid JSON"), "{call}: {error}");
+        }
+    }
+    let found = session.query(r#"SELECT j ->> 'a' FROM (VALUES ('{"a":1,"b":NaN}')) t(j)"#);
+    assert_eq!(crate::slt::rows(&found.expect("a row")), [["1"]]);
+}

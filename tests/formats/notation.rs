@@ -62,7 +62,7 @@ fn notes_name_the_notation_or_the_option() {
     `count` is read as BIGINT with periods as thousands separators, as in '1.299', judging by the other columns; for the other reading: thousands => ','
     `total` is read as DOUBLE with the currency €, decimal commas and thousands separators, as in '1 250,50 €'
     `share` has percent signs and is read as VARCHAR; to read '5%' as 5, not 0.05: units => ['%']
-    `people` has three digits after every period, and '1.299' is read as a fraction; if the period is a thousands separator: decimal => ',', thousands => '.'
+    testdata/notation/periods.csv: `people` has numbers such as '1.299', whose period can separate thousands or decimals; for thousands: decimal => ',', thousands => '.'; for decimals: thousands => ','
     `groups` has numbers such as '1,234', which have two readings, and is read as VARCHAR; if the comma separates thousands and the period decimals: thousands => ','; if it is the other way round: decimal => ','
     `percent` has percent signs and is read as VARCHAR; to read '5%' as 5, not 0.05: units => ['%']
     `currencies` has different units, such as $ and €, and is read as VARCHAR; to drop the units without converting: units => ['$', '€']
@@ -99,7 +99,6 @@ fn check_late_value(usual: &str, late: &str, expected: [&str; 2]) {
 fn a_late_value_is_never_misread() {
     check_late_value("1,5", "1.250,50", ["1.5", "1250.5"]);
     check_late_value("1,5", "2.5", ["1,5", "2.5"]);
-    check_late_value("1.299", "1.250,50", ["1299.0", "1250.5"]);
     check_late_value("2.5", "(2.25)", ["2.5", "-2.25"]);
     check_late_value("1 250.5", "(1)", ["1 250.5", "(1)"]);
     check_late_value("-1 250.5", "(0.03)", ["-1 250.5", "(0.03)"]);
@@ -179,10 +178,12 @@ fn a_note_names_the_columns_that_keep_a_null_word() {
 }
 
 #[test]
-fn text_formulas_are_reported() {
-    let (text, hint) = ("id,x\n1,=\"007\"\n", "regexp_replace(\"x\", '^=\"(.*)\"$', '\\1')");
-    check(text, "x", "=\"007\"", hint);
-    check(text, hint, "007", hint);
+fn text_formulas_are_read_as_their_strings() {
+    let text = "id,x\n1,=\"007\"\n2,98765\n3,\"=\"\"08\"\"\"\n4,=1+1\n";
+    check(text, "x", "007 98765 08 =1+1", "spreadsheet formulas");
+    check(text, "count(*) FILTER (x = '007')", "1", "spreadsheet formulas");
+    check("id,x\n1,\"=\"\"a\"\"&\"\"b\"\"\"\n", "x", "=\"a\"&\"b\"", "");
+    check_hint(("t.csv", "id,x\n1,=\"007\"\n"), "", "all_varchar => true", "x", "=\"007\"");
 }
 
 #[test]
@@ -207,13 +208,70 @@ fn hints_on_numbers_give_the_correct_result() {
     check_hint(stray, "header => true", hint, "sum(x)", "4");
 }
 
+fn towns(delimiter: char, values: &str) -> String {
+    let rows = values.split(' ').map(|value| format!("Alta{delimiter}{value}\n"));
+    format!("town{delimiter}x\n{}", rows.collect::<String>())
+}
+
+#[test]
+fn periods_that_may_separate_thousands_stop_what_depends_on_them() {
+    for delimiter in [',', ';', '\t'] {
+        let text = towns(delimiter, "1.250 2.500 980");
+        let file = ("t.csv", text.as_str());
+        assert!(run(&[file], "SELECT sum(x) FROM '$/t.csv'").0.starts_with("error: `x` has"));
+        check_hint(file, "", "decimal => ',', thousands => '.'", "sum(x)", "4730");
+        check_hint(file, "", "thousands => ','", "sum(x)", "983.75");
+        check(&text, "x", "1.25 2.5 980.0", "thousands or decimals");
+        check(&text, "count(town)", "3", "");
+        let declared = "SELECT sum(x) FROM read_csv('$/t.csv', types => {'x': 'DOUBLE'})";
+        assert_eq!(run(&[file], declared).0, "983.75");
+    }
+}
+
+#[test]
+fn measurements_with_three_decimals_are_fractions() {
+    for (values, largest) in [
+        ("0.250 0.305 1", "1.0"),
+        ("1.250 2.500", "2.5"),
+        ("1.250 2.500 0", "2.5"),
+        ("1.125 2.375 3", "3.0"),
+        ("1.250 2.5 3", "3.0"),
+        ("1.250 2.500 1200", "1200.0"),
+    ] {
+        check(&towns(',', values), "max(x)", largest, "");
+    }
+    check("x,y\n1.250,0.5\n980,1.5\n", "max(x)", "980.0", "");
+}
+
+#[test]
+fn a_total_shows_what_the_periods_mean() {
+    let rows = towns(',', "21.305 14.250 11.907 950");
+    check(&format!("{rows}Total,48.412\n"), "max(x)", "21305", "thousands separators");
+    check(&format!("{rows}Total,997.462\n"), "max(x)", "950.0", "Total");
+}
+
+#[test]
+fn dates_do_not_take_their_order_from_another_writer() {
+    let files = [("a.csv", "id,x\n1,02/13/2024\n"), ("b.csv", "id;x\n2;03/04/2024\n")];
+    let (result, hints) = run(&files, "SELECT max(x) FROM '$'");
+    assert!(result.contains("either order"), "{result}");
+    assert!(hints.contains("'%d/%m/%Y'") && hints.contains("'%m/%d/%Y'"), "{hints}");
+    assert_eq!(run(&files, "SELECT sum(id) FROM '$'").0, "3");
+}
+
 #[test]
 fn hints_on_null_words_keep_the_other_columns_typed() {
     let text = "n,m,s\n1,#DIV/0!,a\nNA,2,NA\n3,4,b\n";
     let select = "sum(n), sum(m), count(s)";
     check_hint(("t.csv", text), "", "nullstr => ['#DIV/0!', 'NA']", select, "4 6 2");
     let text = format!("n,m\n{}none,2\n2,NA\n", "1,1\n".repeat(10));
-    check_hint(("t.csv", text.as_str()), "", "nullstr => ['NA', 'none']", "max(n), sum(m)", "2 12");
+    check_hint(
+        ("t.csv", text.as_str()),
+        "",
+        "nullstr => ['NA', 'none']",
+        "count(n), sum(m)",
+        "11 12",
+    );
 }
 
 #[test]

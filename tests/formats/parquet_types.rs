@@ -124,16 +124,21 @@ fn the_fields_of_a_null_struct_are_null() {
 }
 
 #[test]
-fn pandas_periods_get_a_note_whose_hint_gives_their_start() {
+fn pandas_periods_are_read_as_their_start() {
     let (engine, dir) = (Engine::open().expect("an engine"), tempfile::tempdir().expect("dir"));
     // The periods that include 2024-02-14 05:00.
     for (frequency, ordinal, start) in [
-        ("Y-DEC", 54, "2024-01-01 00"),
-        ("Q-DEC", 216, "2024-01-01 00"),
-        ("M", 649, "2024-02-01 00"),
-        ("W-SUN", 2825, "2024-02-12 00"),
-        ("D", 19_767, "2024-02-14 00"),
-        ("h", 474_413, "2024-02-14 05"),
+        ("Y-DEC", 54, "2024-01-01"),
+        ("A-JUN", 54, "2023-07-01"),
+        ("Q-DEC", 216, "2024-01-01"),
+        ("Q-MAR", 219, "2024-01-01"),
+        ("M", 649, "2024-02-01"),
+        ("W-SUN", 2825, "2024-02-12"),
+        ("W-SAT", 2824, "2024-02-11"),
+        ("B", 14_119, "2024-02-14"),
+        ("D", 19_767, "2024-02-14"),
+        ("h", 474_413, "2024-02-14 05:00:00"),
+        ("15min", 28_464_780, "2024-02-14 05:00:00"),
     ] {
         let values: ArrayRef = Arc::new(Int64Array::from(vec![ordinal]));
         let batch = RecordBatch::try_from_iter([("p", Arc::clone(&values)), ("n", values)])
@@ -148,10 +153,9 @@ fn pandas_periods_get_a_note_whose_hint_gives_their_start() {
         let mut writer = ArrowWriter::try_new(file, Arc::new(schema), None).expect("a writer");
         writer.write(&batch).expect("written");
         writer.close().expect("closed");
-        let select = |expression: &str| format!("SELECT {expression} FROM '{}'", path.display());
-        check_note(&engine, &select("n"), None);
-        let answer = engine.query(&select("p")).expect("runs");
-        let (_, hint) = answer.notes()[0].message.split_once("their start: ").expect("a hint");
-        assert_eq!(rows(&engine.query(&select(hint)).expect("runs")), [[format!("{start}:00:00")]]);
+        let sql = format!("SELECT min(p), max(n) FROM '{}' WHERE p = '{start}'", path.display());
+        check_note(&engine, &sql, None);
+        let expected = [[start.to_string(), ordinal.to_string()]];
+        assert_eq!(rows(&engine.query(&sql).expect("runs")), expected, "{frequency}");
     }
 }

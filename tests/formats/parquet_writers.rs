@@ -16,7 +16,6 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::parser::parse_message_type;
 use swath::Engine;
 
-use super::parquet_types::check_note;
 use crate::slt::rows;
 
 /// `marks` are Spark's keys, as in `version=3.5.0 legacyDateTime=`.
@@ -83,46 +82,68 @@ fn categorical_columns_give_the_rows_and_types_of_the_plain_plan() {
     assert!(plan.contains("Aggregate") && !plan.contains("fallback"), "{plan}");
 }
 
-#[test]
-fn the_legacy_calendar_gives_a_note_only_for_old_values() {
-    const INSTANT: &str = "Timestamp(Microsecond, Some(\"UTC\"))";
-    let (dir, engine) = (tempfile::tempdir().expect("a directory"), Engine::open().expect("opens"));
-    let cases = [
-        ("legacyDateTime=", "Date32", Some("1582-10-14"), true),
-        ("legacyDateTime=", "Date32", Some("1582-10-15"), false),
-        ("legacyDateTime=", "Date32", None, false),
-        ("version=2.4.8", "Date32", Some("0001-01-01"), true),
-        ("version=3.0.0 legacyINT96=", "Date32", Some("0001-01-01"), false),
-        ("legacyDateTime=", INSTANT, Some("1899-12-31"), true),
-        ("legacyDateTime=", INSTANT, Some("1900-01-01"), false),
-        ("legacyDateTime= timeZone=UTC", INSTANT, Some("1899-12-31"), false),
-        ("legacyDateTime=", "Timestamp(Microsecond, None)", Some("1000-01-01"), false),
-    ];
-    for (idx, (marks, data_type, value, is_old)) in cases.into_iter().enumerate() {
-        let path = dir.path().join(format!("{idx}.parquet"));
-        let columns =
-            [("d", data_type), ("s", "Utf8")].map(|(name, it)| (name, typed(vec![value], it)));
-        write(&path, columns.to_vec(), marks);
-        let (note, path) = (is_old.then_some("legacy calendar"), path.display());
-        check_note(&engine, &format!("SELECT min(d) FROM '{path}'"), note);
-        check_note(&engine, &format!("SELECT s FROM '{path}' WHERE d = '2000-01-01'"), note);
-        check_note(&engine, &format!("SELECT s FROM '{path}'"), None);
+/// Checks the one value of `d`, as a scan, the statistics and a filter see it.
+fn check_only_value(path: &Path, expected: &str) {
+    for is_plain in [false, true] {
+        let engine = Engine::builder().plain_plans(is_plain).build().expect("opens");
+        for sql in ["SELECT d FROM $t", "SELECT min(d) FROM $t", "SELECT d FROM $t WHERE d = $v"] {
+            let sql = sql.replace("$t", &format!("'{}'", path.display()));
+            let sql = sql.replace("$v", &format!("'{expected}'"));
+            assert_eq!(rows(&engine.query(&sql).expect(&sql)), [[expected]], "{sql}");
+        }
     }
 }
 
 #[test]
-fn both_decoders_find_old_int96_values() {
+fn old_values_in_the_legacy_calendar_are_rebased() {
+    const INSTANT: &str = "Timestamp(Microsecond, Some(\"UTC\"))";
+    const LOCAL: &str = "Timestamp(Microsecond, None)";
+    const PACIFIC: &str = "legacyDateTime= timeZone=America/Los_Angeles";
     let dir = tempfile::tempdir().expect("a directory");
-    let engines = [false, true].map(|it| Engine::builder().plain_plans(it).build().expect("opens"));
     let cases = [
-        ("legacyINT96= timeZone=UTC", 2_299_160, true),
-        ("legacyINT96= timeZone=UTC", 2_299_161, false),
-        ("version=3.0.3", 2_299_161, true),
-        ("version=3.1.0 legacyDateTime=", 2_000_000, false),
+        ("legacyDateTime=", "Date32", "1582-10-14", "1582-10-04"),
+        ("legacyDateTime=", "Date32", "1582-10-15", "1582-10-15"),
+        ("version=2.4.8", "Date32", "0001-01-01", "0001-01-03"),
+        ("version=3.0.0 legacyINT96=", "Date32", "0001-01-01", "0001-01-01"),
+        ("legacyDateTime=", INSTANT, "1582-10-14 12:00:00", "1582-10-04T12:00:00Z"),
+        (PACIFIC, INSTANT, "1800-01-01 08:00:00", "1800-01-01T07:52:58Z"),
+        (PACIFIC, INSTANT, "1900-01-01 08:00:00", "1900-01-01T08:00:00Z"),
+        ("legacyDateTime=", LOCAL, "1000-01-01 00:00:00", "1000-01-01 00:00:00"),
     ];
-    for (idx, (marks, day, is_old)) in cases.into_iter().enumerate() {
+    for (idx, (marks, data_type, stored, expected)) in cases.into_iter().enumerate() {
         let path = dir.path().join(format!("{idx}.parquet"));
-        let schema = parse_message_type("message m { required int96 t; }").expect("a schema");
+        write(&path, vec![("d", typed(vec![Some(stored)], data_type))], marks);
+        check_only_value(&path, expected);
+    }
+}
+
+#[test]
+fn a_change_never_shifts_a_date_in_the_legacy_calendar() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let engine = Engine::open().expect("opens");
+    let days = typed(vec![Some("1582-10-14"), Some("2024-03-05")], "Date32");
+    let ids = typed(vec![Some("1"), Some("2")], "Int64");
+    write(&dir.path().join("t.parquet"), vec![("id", ids), ("d", days)], "legacyDateTime=");
+    let run = |sql: &str| engine.query(&sql.replace('$', &format!("'{}'", dir.path().display())));
+    assert!(run("UPDATE $ SET d = DATE '1500-01-01' WHERE id = 2").is_err());
+    run("UPDATE $ SET id = id + 10").expect("updates");
+    run("INSERT INTO $ VALUES (13, DATE '1500-01-01')").expect("inserts");
+    let found = rows(&run("SELECT d FROM $ ORDER BY id").expect("reads")).concat();
+    assert_eq!(found, ["1582-10-04", "2024-03-05", "1500-01-01"]);
+}
+
+#[test]
+fn both_decoders_rebase_old_int96_values() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let cases = [
+        ("legacyINT96= timeZone=UTC", 2_299_160, "1582-10-04 00:00:00"),
+        ("legacyINT96= timeZone=UTC", 2_299_161, "1582-10-15 00:00:00"),
+        ("version=3.0.3", 2_299_160, "1582-10-04 00:00:00"),
+        ("version=3.1.0 legacyDateTime=", 2_299_160, "1582-10-14 00:00:00"),
+    ];
+    for (idx, (marks, day, expected)) in cases.into_iter().enumerate() {
+        let path = dir.path().join(format!("{idx}.parquet"));
+        let schema = parse_message_type("message m { required int96 d; }").expect("a schema");
         let file = File::create(&path).expect("created");
         let mut writer = SerializedFileWriter::new(file, schema.into(), properties(marks).into())
             .expect("opens");
@@ -133,10 +154,7 @@ fn both_decoders_find_old_int96_values() {
         column.close().expect("closes");
         group.close().expect("closes");
         writer.close().expect("closes");
-        let sql = format!("FROM '{}' WHERE t > '2000-01-01'", path.display());
-        for engine in &engines {
-            check_note(engine, &sql, is_old.then_some("legacy calendar"));
-        }
+        check_only_value(&path, expected);
     }
 }
 

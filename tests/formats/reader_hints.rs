@@ -6,12 +6,11 @@ use std::sync::LazyLock;
 use regex::Regex;
 use swath::Engine;
 
-/// A way to read a file: the options of the table function, and a WHERE clause.
+/// A way to read a file: the options of the table function.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Reading {
     /// Each is `name => value`.
     options: Vec<String>,
-    filter: String,
     /// The file of a directory that a hint says to read separately.
     file: Option<PathBuf>,
 }
@@ -33,7 +32,7 @@ impl Reading {
         let is_workbook = path.extension().is_some_and(|it| it == "xlsx");
         let function = if is_workbook { "read_xlsx" } else { "read_csv" };
         let options: String = self.options.iter().map(|option| format!(", {option}")).collect();
-        let sql = format!("FROM {function}('{}'{options}) {}", path.display(), self.filter);
+        let sql = format!("FROM {function}('{}'{options})", path.display());
         match engine.query(&sql) {
             Ok(answer) => {
                 let names = answer.schema().fields().iter().map(|it| it.name().clone()).collect();
@@ -44,18 +43,13 @@ impl Reading {
         }
     }
 
-    /// This reading with each of the options or filters that a message suggests.
+    /// This reading with each of the options that a message suggests.
     pub(crate) fn follow(&self, message: &str) -> Vec<Reading> {
         static ONE: LazyLock<Regex> = LazyLock::new(|| Regex::new(OPTION).expect("a pattern"));
-        static HINT: LazyLock<Regex> = LazyLock::new(|| {
-            Regex::new(&format!("{OPTION}(?:, {OPTION})*|WHERE .*")).expect("a pattern")
-        });
+        static HINT: LazyLock<Regex> =
+            LazyLock::new(|| Regex::new(&format!("{OPTION}(?:, {OPTION})*")).expect("a pattern"));
         let follow = |hint: &str| {
             let mut reading = self.clone();
-            if hint.starts_with("WHERE") {
-                reading.filter = hint.split(" (and ").next().unwrap_or(hint).to_string();
-                return reading;
-            }
             let read = message.split_once("separately: FROM ").map(|(_, read)| read);
             reading.file = read.and_then(|it| it.split('\'').nth(1)).map(PathBuf::from);
             for option in ONE.find_iter(hint).map(|found| found.as_str()) {
@@ -122,13 +116,13 @@ fn hints_give_the_correct_table() {
     let dir = tempfile::tempdir().expect("a directory");
     let (rows, days) = ("k,n/a,1210/b,3425/c,987/d,2011", "d,t/2024-01-01,5/2024-01-02,7");
     for (text, word, expected) in [
-        ("k,n/Whole country,7633/a,1210/b,3425/c,987/d,2011", "WHERE", rows),
-        ("k,n/a,1210/b,3425/World,7633/c,987/d,2011", "WHERE", rows),
-        ("k,n/a,1210/b,3425/,4635/c,987/d,2011/,2998", "IS NOT NULL", rows),
-        ("k,n/East,4635/a,1210/b,3425/West,2998/c,987/d,2011", "NOT IN", rows),
-        ("k,n/a,1210/b,3425/East,4635/c,987/d,2011/West,2998/Both,7633", "NOT IN", rows),
-        ("k,n/a,1210/b,3425/a,4635/c,987/d,2011/c,2998", "file_row_number", rows),
-        ("k,n/a,1210/b,3425/c,987/d,2011/Total,7633/Total: Search,4635", "skip_footer => 2", rows),
+        ("k,n/Whole country,7633/a,1210/b,3425/c,987/d,2011", "totals", rows),
+        ("k,n/a,1210/b,3425/World,7633/c,987/d,2011", "totals", rows),
+        ("k,n/a,1210/b,3425/,4635/c,987/d,2011/,2998", "totals", rows),
+        ("k,n/East,4635/a,1210/b,3425/West,2998/c,987/d,2011", "totals", rows),
+        ("k,n/a,1210/b,3425/East,4635/c,987/d,2011/West,2998/Both,7633", "totals", rows),
+        ("k,n/a,1210/b,3425/a,4635/c,987/d,2011/c,2998", "totals", rows),
+        ("k,n/a,1210/b,3425/c,987/d,2011/Total,7633/Total: Search,4635", "totals", rows),
         ("Station,Oslo/Latitude,59.9/d,t/2024-01-01,5/2024-01-02,7", "skip => 2", days),
         ("k,n,360/a,1,2/b,3,4", "header", "k,n,360/a,1,2/b,3,4"),
         ("k,1,2,3/a,7,9,14/b,5,8,16", "header", "k,1,2,3/a,7,9,14/b,5,8,16"),
@@ -160,15 +154,13 @@ fn hints_give_the_correct_table() {
 #[test]
 fn a_hint_about_some_files_of_a_directory_spares_the_others() {
     let engine = Engine::builder().threads(1).build().expect("an engine");
-    // It has the labels, gaps and row numbers that the hints exclude.
+    // It has the labels, gaps and row numbers of the totals.
     let other = "k,n/All,15/,72/World,31/d,8/e,44/f,9";
     let rows = "a,1210/b,3425/c,987/d,2011";
     for text in [
         format!("k,n/{rows}/All,7633"),
         format!("k,n/World,7633/{rows}"),
         format!("k,n/{rows}/Total,9000"),
-        format!("k,n/{rows}/Source: a shop,"),
-        format!("k,n/,m/{rows}"),
         "k,n/a,1210/b,3425/,4635/c,987/d,2011/,2998".to_string(),
         "k,n/a,1210/b,3425/a,4635/c,987/d,2011/c,2998".to_string(),
     ] {
@@ -180,8 +172,9 @@ fn a_hint_about_some_files_of_a_directory_spares_the_others() {
                 std::fs::write(path, text.replace('/', "\n")).expect("written");
             }
             let messages = Reading::default().run(&engine, dir.path()).messages;
-            let note = messages.iter().find(|it| it.contains("read as data")).expect(&text);
-            let reading = Reading::default().follow(note).pop().expect(note);
+            let note = messages.iter().find(|it| it.contains("0.csv: line")).expect(&text);
+            let mut readings = Reading::default().follow(note).into_iter();
+            let reading = readings.rfind(|it| it.options != ["totals => 'keep'"]).expect(note);
             let expected = if reading.file.is_some() { 4 } else { 4 * count + 6 };
             assert_eq!(reading.run(&engine, dir.path()).table.len(), 1 + expected, "{note}");
         }
@@ -198,17 +191,16 @@ fn no_hint_about_one_file_of_a_directory_applies_to_all() {
         let Outcome { table, messages } = Reading::default().run(&engine, dir.path());
         for note in messages.iter().filter(|it| !table.is_empty() && it.contains("a.csv: ")) {
             for reading in Reading::default().follow(note) {
-                let Reading { options, filter, file } = &reading;
-                // A word for a total means the same in all files, and its filter spares other rows.
-                if note.contains("to exclude such rows from all files") {
+                let Reading { options, file } = &reading;
+                // This option changes nothing in a file without totals.
+                if note.contains("totals => ") {
                     let rows = reading.run(&engine, dir.path()).table;
-                    assert!(rows.len() < table.len(), "{note}");
                     assert_eq!(rows.last(), table.last(), "{note}");
                     continue;
                 }
                 // A notation belongs to a column, in all files.
                 let is_notation = options.iter().any(|it| it.contains("format =>"));
-                assert!(file.is_some() || filter.contains("filename") || is_notation, "{note}");
+                assert!(file.is_some() || note.contains("separately") || is_notation, "{note}");
             }
         }
     }
@@ -255,7 +247,7 @@ fn the_hint_for_a_long_file_excludes_all_its_totals() {
         let path = dir.path().join("t.csv");
         std::fs::write(&path, format!("region,kind,n\n{rows}")).expect("written");
         let messages = Reading::default().run(&engine, &path).messages;
-        let kept: Vec<&String> = messages.iter().filter(|it| it.contains("read as data")).collect();
+        let kept: Vec<&String> = messages.iter().filter(|it| it.contains("totals => ")).collect();
         let [note] = kept[..] else { panic!("{messages:?}") };
         let table = Reading::default().follow(note)[0].run(&engine, &path).table;
         assert_eq!(table.len() - 1, row_count, "{note}");
@@ -264,7 +256,7 @@ fn the_hint_for_a_long_file_excludes_all_its_totals() {
 
 /// Sectors with divisions and their items. Each figure is rounded on its own.
 #[test]
-fn nested_totals_of_rounded_values_get_a_filter() {
+fn nested_totals_of_rounded_values_can_be_skipped() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut random = super::oracle::Random(7);
     let (mut lines, mut items) = (Vec::new(), Vec::new());
@@ -287,7 +279,7 @@ fn nested_totals_of_rounded_values_get_a_filter() {
     for _ in 0..2 {
         let path = dir.path().join("t.csv");
         std::fs::write(&path, format!("k,n\n{}\n", lines.join("\n"))).expect("written");
-        check(&path, "WHERE", &format!("k,n/{}", items.join("/")));
+        check(&path, "totals", &format!("k,n/{}", items.join("/")));
         lines.reverse();
         items.reverse();
     }

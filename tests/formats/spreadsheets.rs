@@ -41,7 +41,7 @@ fn no_row_of_a_written_workbook_is_skipped() {
 }
 
 /// Writes sheets whose lines are separated by slashes. `=SUM(B2:B3)=7` is a formula with its
-/// result.
+/// result, and `^` is merged with the cell above it.
 fn write_sheets(dir: &tempfile::TempDir, sheets: &[(&str, &str)], mark: Option<&str>) -> String {
     let mut workbook = rust_xlsxwriter::Workbook::new();
     if let Some(mark) = mark {
@@ -50,8 +50,15 @@ fn write_sheets(dir: &tempfile::TempDir, sheets: &[(&str, &str)], mark: Option<&
     }
     for (name, lines) in sheets {
         let sheet = workbook.add_worksheet().set_name(*name).expect("a name");
+        // Merging clears the cells, so it comes first.
+        for (row, line) in (0u32..).zip(lines.split('/')) {
+            for (column, _) in (0..).zip(line.split(',')).filter(|(_, cell)| *cell == "^") {
+                let format = rust_xlsxwriter::Format::new();
+                sheet.merge_range(row - 1, column, row, column, "", &format).expect("merged");
+            }
+        }
         for (row, line) in (0..).zip(lines.split('/')) {
-            for (column, cell) in (0..).zip(line.split(',')) {
+            for (column, cell) in (0..).zip(line.split(',')).filter(|(_, cell)| *cell != "^") {
                 match (cell.parse::<f64>(), cell.rsplit_once('=')) {
                     (Ok(number), _) => sheet.write_number(row, column, number),
                     (_, Some((formula, result))) => {
@@ -69,6 +76,81 @@ fn write_sheets(dir: &tempfile::TempDir, sheets: &[(&str, &str)], mark: Option<&
     path.display().to_string()
 }
 
+/// Checks an expression over a sheet: its value, or a part of the error. `options` follow the path.
+fn check_sheet(lines: &str, expression: &str, options: &str, expected: Result<&str, &str>) {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = write_sheets(&dir, &[("S", lines)], None);
+    let sql = format!("SELECT {expression} FROM read_xlsx('{path}'{options})");
+    let run = swath(&["--format", "csv", "--no-header", &sql]);
+    let context = format!("{lines}: {sql}: {}{}", run.stdout, run.stderr);
+    match expected {
+        Ok(value) => assert!(run.code == 0 && run.stdout.trim_end() == value, "{context}"),
+        Err(cause) => assert!(run.code != 0 && run.stderr.contains(cause), "{context}"),
+    }
+}
+
+#[test]
+fn a_formula_without_a_result_stops_what_depends_on_it() {
+    let placeholder = "q,p,amount/2,3,=A2*B2=0/4,5,20";
+    for (lines, expression, options, expected) in [
+        (placeholder, "sum(amount)", "", Err("(first in cell C2) in `amount`")),
+        (placeholder, "sum(amount)", ", on_error => 'null'", Ok("20")),
+        (placeholder, "sum(q)", "", Ok("6")),
+        ("q,n/2,=A2*2=0/4,=A3*2=8", "sum(n)", "", Ok("8")),
+        ("q,n,m/2,=A2*2=4,=A2*3=0/4,=A3*2=8,12", "sum(m)", "", Err("formula")),
+        ("q,n/2,3/=A2*2=0,=B2*2=0/4,5", "count(*)", "", Err("formula")),
+        ("=TODAY()=0//q,n/2,3/4,5", "sum(q)", "", Ok("6")),
+    ] {
+        check_sheet(lines, expression, options, expected);
+    }
+}
+
+#[test]
+fn small_numbers_beside_percentages_as_text_are_in_doubt() {
+    let lines = "k,share/a,0.25/b,40%/c,0.1";
+    check_sheet(lines, "sum(share)", ", units => ['%']", Err("may be fractions"));
+    check_sheet(lines, "count(share)", ", units => ['%'], all_varchar => true", Ok("3"));
+}
+
+#[test]
+fn only_a_second_table_stops_a_count() {
+    for (lines, expected) in [
+        ("item,n/pen,2/ink,3//person,age/Ana,41/Bo,37", Err("range => 'A5:B7'")),
+        ("item,n/pen,2/ink,3/item,cost/pad,4/cap,8", Err("range => 'A4:B6'")),
+        ("item,n/pen,2/ink,3//South/item,n/pad,4/cap,9", Err("range => 'A6:B8'")),
+        ("name,city/Ana,Ulm/Bo,Rom///item,color/pen,red", Err("range => 'A6:B7'")),
+        ("item,n,,id,age/pen,2,,1,41/ink,3,,2,37/pad,4", Err("range => 'D1:E3'")),
+        ("item,n/pen,2/ink,3//item,n/pad,4/cap,9", Ok("4")),
+        ("item,n/pen,2//ink,open/pad,4/cap,open/mug,1", Ok("5")),
+        ("name,city/Ana,Ulm/Bo,Rom//Cy,Bonn/Di,Kiel", Ok("4")),
+        ("item,n,,Note:,net/pen,2,,By:,Ana/ink,3/pad,4", Ok("3")),
+        ("item,n/pen,2/ink,3//Source: own survey", Ok("2")),
+    ] {
+        check_sheet(lines, "count(*)", "", expected);
+    }
+}
+
+#[test]
+fn a_merged_label_fills_its_rows_and_a_merged_amount_counts_once() {
+    let prices = "team,item,price,qty/red,pen,7,1/^,ink,^,2/blue,pad,9,4";
+    let counts = "count(team), count(price)";
+    for (lines, expression, options, expected) in [
+        ("team,who,budget/red,a,120/^,b,^/blue,c,43", "count(team), sum(budget)", "", Ok("3,163")),
+        ("x,who,n/1001,a,1/^,b,7/1007,c,4", "count(x)", "", Ok("3")),
+        ("who,n,year/a,1,2023/b,7,^/c,4,2024", "count(year)", "", Ok("3")),
+        ("who,n,x/a,1,2.5/b,7,^/c,4,1.5", "count(x)", "", Ok("2")),
+        ("who,n,x/a,1,17/b,7,^/c,4,3", "count(x)", "", Err("fill_merged => false")),
+        (prices, "count(team), sum(qty)", "", Ok("3,7")),
+        (prices, counts, "", Err("fill_merged => ['team', 'price']")),
+        (prices, counts, ", fill_merged => ['team', 'price']", Ok("3,3")),
+        (prices, counts, ", fill_merged => ['team']", Ok("3,2")),
+        (prices, counts, ", fill_merged => true", Ok("3,3")),
+        (prices, counts, ", fill_merged => false", Ok("2,2")),
+    ] {
+        check_sheet(lines, expression, options, expected);
+    }
+}
+
 #[test]
 fn a_total_that_is_added_to_a_written_workbook_is_found() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -84,12 +166,11 @@ fn a_sum_formula_is_reported_however_small_it_is() {
     for (cell, is_reported) in [("=SUM(B2:B3)=3", true), ("=B3+1=3", false), ("3", false)] {
         let lines = format!("k,n/rent,1/power,2/Housing,{cell}/food,9");
         let run = swath(&[&format!("FROM '{}'", write_sheets(&dir, &[("S", &lines)], None))]);
-        assert_eq!(
-            run.stderr.contains("IS DISTINCT FROM 'Housing'"),
-            is_reported,
-            "{}",
-            run.stderr
-        );
+        assert_eq!(run.stderr.contains("totals => 'skip'"), is_reported, "{}", run.stderr);
+        let path = write_sheets(&dir, &[("S", &lines)], None);
+        let sum = format!("SELECT sum(n) AS s FROM read_xlsx('{path}', totals => 'skip')");
+        let expected = if is_reported { "s\n12\n" } else { "s\n15\n" };
+        assert_eq!(swath(&["--format", "csv", &sum]).stdout, expected, "{cell}");
     }
 }
 
@@ -139,7 +220,6 @@ fn a_missing_column_names_the_other_sheets() {
 fn notes_report_what_a_sheet_does_not_show() {
     let cases = [
         ("'testdata/excel/report.xlsx'", "sheet 'Sales' was read, but not 'Ratios';"),
-        ("read_xlsx('testdata/excel/report.xlsx', sheet => 3)", "merged across rows (first A2:A3)"),
         ("'testdata/excel/uncomputed.xlsx'", "2 formulas without a stored result"),
         ("read_xlsx('testdata/excel/open.ods', delim => ';')", "`delim` has no effect on Excel"),
     ];
@@ -160,7 +240,6 @@ fn notes_of(file: &str, sheet: &str, options: &str) -> String {
 #[test]
 fn notes_name_the_option_that_reads_a_sheet_as_it_is_shown() {
     let cases = [
-        ("cells.xlsx", "codes", "", "as in '02134'; to keep them: types => {'zip': 'VARCHAR'}"),
         ("cells.xlsx", "codes", "", "'1.1' and '1.10'"),
         ("cells.xlsx", "percent", ", units => ['%']", "in `share`, so the column holds fractions"),
         ("cells.xlsx", "percent", ", units => ['%']", "percentages as text in `plain`"),
@@ -170,13 +249,9 @@ fn notes_name_the_option_that_reads_a_sheet_as_it_is_shown() {
         ("cells.xlsx", "series", "", "to use it: skip => 3"),
         ("cells.xlsx", "above", "", "range => 'A1:B3'"),
         ("cells.xlsx", "zeros", "", "4 formulas without a stored result"),
-        ("cells.xlsx", "computed", "", "1 formula stored as 0"),
         ("formats.xls", "formulas", "", "1 formula without a stored result"),
         ("formats.ods", "formulas", "", "1 formula without a stored result"),
-        ("cells.xlsx", "merged", "", "fill_merged => true"),
-        ("formats.xls", "formats", "", "merged across rows (first A2:A3)"),
-        ("formats.xlsb", "formats", "", "merged across rows (first A2:A3)"),
-        ("formats.ods", "formats", "", "merged across rows (first A2:A3)"),
+        ("cells.xlsx", "merged", ", fill_merged => false", "merged across rows (first A3:A5)"),
     ];
     for (file, sheet, options, note) in cases {
         let notes = notes_of(file, sheet, options);
@@ -195,13 +270,13 @@ fn a_sum_over_two_tables_suggests_their_ranges() {
 fn notes_are_absent_where_nothing_is_lost() {
     let cases = [
         ("codes", "", "`wide`"),
-        ("codes", ", types => {'zip': 'VARCHAR'}", "leading zeros"),
-        ("merged", ", fill_merged => true", "merged across"),
+        ("merged", "", "merged across"),
         ("stacked", "", "as the header"),
-        ("above", ", skip => 4", "another table"),
-        ("spaced", "", "another table"),
-        ("stacked", ", range => 'A1:B4'", "another table"),
+        ("above", ", skip => 4", "and another in"),
+        ("spaced", "", "and another in"),
+        ("stacked", ", range => 'A1:B4'", "and another in"),
         ("zeros", ", range => 'A:A'", "formula"),
+        ("computed", "", "formula"),
     ];
     for (sheet, options, note) in cases {
         let notes = notes_of("cells.xlsx", sheet, options);

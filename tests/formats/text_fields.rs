@@ -46,7 +46,7 @@ const ASSIGNMENTS: &[&str] = &[
         THEN UPDATE SET code = coalesce(s.code, t.code), qty = coalesce(s.qty, 0), amount = s.amount",
     "MERGE INTO $t t USING $f s(a, b, c, d) ON t.id = a + 9 WHEN NOT MATCHED THEN INSERT VALUES (a, b, c, d)",
     "COPY $t FROM $f",
-    "COPY INTO $t FROM (SELECT a AS id, b AS code, c AS qty, d AS amount FROM $f s(a, b, c, d))",
+    "COPY INTO $t FROM (SELECT a AS id, b AS code, c AS qty, d AS amount FROM $f s(a, b, c, d)) (ON_UNRECORDED 'load')",
 ];
 
 /// Each returns 1, the id of the row whose code is in the file, and not the id of '0737'.

@@ -74,9 +74,9 @@ fn run(engine: &Engine, sql: &str) -> String {
 }
 
 /// Writes a partition with one Parquet row for each key.
-fn write_partitions(engine: &Engine, root: &Path, keys: &[&str]) {
+fn write_partitions(engine: &Engine, root: &Path, name: &str, keys: &[&str]) {
     for (id, key) in (1..).zip(keys) {
-        let partition = root.join(format!("x={key}"));
+        let partition = root.join(format!("{name}={key}"));
         std::fs::create_dir_all(&partition).expect("a partition");
         let copy = format!("COPY (SELECT {id} AS id) TO '{}/data.parquet'", partition.display());
         engine.query(&copy).expect("writes");
@@ -92,7 +92,7 @@ fn order_uses_the_value_and_string_operations_the_text() {
         let path = dir.path().join(format!("f.{format}"));
         let engine = Engine::builder().threads(1).build().expect("an engine");
         if *format == "keys" {
-            write_partitions(&engine, &path, &[a, b, c]);
+            write_partitions(&engine, &path, "x", &[a, b, c]);
         } else {
             let copy = format!("{TABLE}; COPY (SELECT id, s AS x FROM t) TO '{}'", path.display());
             engine.query(&fill(&copy)).expect("writes");
@@ -164,13 +164,13 @@ fn the_text_follows_a_field_through_nested_values() {
 fn the_text_of_a_key_chooses_rows_and_prunes_files() {
     let dir = tempfile::tempdir().expect("a directory");
     let engine = Engine::builder().threads(1).build().expect("an engine");
-    write_partitions(&engine, dir.path(), &["01", "02", "03"]);
+    write_partitions(&engine, dir.path(), "mm", &["01", "02", "03"]);
     let run = |sql: &str| run(&engine, &sql.replace('$', &format!("'{}'", dir.path().display())));
-    assert_eq!(run("UPDATE $ SET id = 7 WHERE x LIKE '01'"), "1");
-    assert_eq!(run("DELETE FROM $ WHERE 'm' || x <> 'm01'"), "2");
-    std::fs::create_dir(dir.path().join("x=04")).expect("a partition");
-    std::fs::write(dir.path().join("x=04/data.parquet"), "damaged").expect("a file");
-    assert_eq!(run("SELECT id, x FROM $ WHERE 'm' || x = 'm01'"), "7 1");
+    assert_eq!(run("UPDATE $ SET id = 7 WHERE mm LIKE '01'"), "1");
+    assert_eq!(run("DELETE FROM $ WHERE 'm' || mm <> 'm01'"), "2");
+    std::fs::create_dir(dir.path().join("mm=04")).expect("a partition");
+    std::fs::write(dir.path().join("mm=04/data.parquet"), "damaged").expect("a file");
+    assert_eq!(run("SELECT id, mm FROM $ WHERE 'm' || mm = 'm01'"), "7 1");
 }
 
 #[test]
@@ -179,9 +179,9 @@ fn a_returned_key_has_the_text_of_its_directory() {
         WHEN MATCHED THEN UPDATE SET id = 8 WHEN NOT MATCHED THEN INSERT VALUES (n, 5)";
     let padded = ["01", "02", "2"];
     for (keys, change, expected) in [
-        (padded, "DELETE FROM $ WHERE x = 2", "m02; m2"),
+        (padded, "DELETE FROM $ WHERE mm = 2", "m02; m2"),
         (padded, "UPDATE $ SET id = 9", "m01; m02; m2"),
-        (padded, "UPDATE $ SET id = 9, x = id + 1", "m2; m03; m04"),
+        (padded, "UPDATE $ SET id = 9, mm = id + 1", "m2; m03; m04"),
         (padded, "INSERT INTO $ VALUES (7, 1), (8, 12), (9, NULL)", "m01; m12; NULL"),
         (padded, MERGE, "m01; m05"),
         (["1", "2", "3"], MERGE, "m1; m5"),
@@ -189,12 +189,12 @@ fn a_returned_key_has_the_text_of_its_directory() {
     ] {
         let dir = tempfile::tempdir().expect("a directory");
         let engine = Engine::builder().threads(1).build().expect("an engine");
-        write_partitions(&engine, dir.path(), &keys);
+        write_partitions(&engine, dir.path(), "mm", &keys);
         let table = format!("'{}'", dir.path().display());
         let run = |sql: &str| run(&engine, &sql.replace('$', &table));
-        assert_eq!(run(&format!("{change} RETURNING 'm' || x")), expected, "{change}");
+        assert_eq!(run(&format!("{change} RETURNING 'm' || mm")), expected, "{change}");
         if !change.starts_with("DELETE") {
-            assert_eq!(run("SELECT 'm' || x FROM $ WHERE id > 3 ORDER BY x, 1"), expected);
+            assert_eq!(run("SELECT 'm' || mm FROM $ WHERE id > 3 ORDER BY mm, 1"), expected);
         }
     }
 }

@@ -271,9 +271,9 @@ fn files_pruned_by_path_are_not_sampled() {
     assert_eq!(cells, [["none", "x"]]);
     let (cells, _) = shown("SELECT count(extra) AS n FROM 'DAYS' WHERE day < 100");
     assert_eq!(cells, [["0"]]);
-    let (cells, notes) = shown("SELECT max(value) AS v FROM 'DAYS' WHERE id = 1");
-    assert_eq!(cells, [["none"]]);
-    assert!(notes.contains("day=203/part.csv:2") && !notes.contains("`extra`"), "{notes}");
+    let sql = format!("SELECT max(value) AS v FROM '{days}' WHERE id = 1");
+    let error = engine.query(&sql).expect_err("a word").to_string();
+    assert!(error.contains("day=203/part.csv:2") && !error.contains("`extra`"), "{error}");
     let (_, notes) = shown("SELECT max(extra) AS v FROM 'DAYS' WHERE id = 1");
     assert!(notes.contains("`extra` missing in 399 of 400 files"), "{notes}");
     // Two scans of one location need different files, and an aggregate of a partition column needs

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use datafusion::prelude::{ParquetReadOptions, SessionContext, col, lit};
-use swath::{Engine, NoteKind, Session};
+use swath::{Engine, Session};
 
 fn count(session: &Session, table: Arc<dyn TableProvider>) -> swath::Result<i64> {
     session.with_table("theirs", table).query("SELECT count(*) FROM theirs WHERE n >= 0")?.scalar()
@@ -51,18 +51,19 @@ async fn a_provider_reads_a_store_of_the_engine() {
 }
 
 #[test]
-fn an_ignored_offset_gets_a_note() {
+fn a_timestamp_column_refuses_a_time_with_an_offset() {
     let session = Engine::open().expect("opens").session();
     session.query("CREATE TABLE t (local TIMESTAMP, instant TIMESTAMPTZ)").expect("a table");
-    for (local, has_note) in [
+    for (local, is_refused) in [
         ("2024-01-01T12:00:00+02:00", true),
         ("2024-01-01 12:00-0530", true),
         ("2024-01-01T12:00:00+00:00", false),
         ("2024-01-01T12:00:00Z", false),
         ("2024-01-01", false),
     ] {
-        let answer = session.insert("t", [(local, "2024-01-01T12:00:00+02:00")]).expect(local);
-        assert_eq!(answer.notes().iter().any(|it| it.kind == NoteKind::Cast), has_note, "{local}");
+        let answer = session.insert("t", [(local, "2024-01-01T12:00:00+02:00")]);
+        let error = answer.err().map(|error| error.to_string()).unwrap_or_default();
+        assert_eq!(error.contains("it would lose its UTC offset"), is_refused, "{local}: {error}");
     }
 }
 

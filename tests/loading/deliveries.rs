@@ -1,5 +1,5 @@
-//! What people do to their files between two loads: no row is doubled without a warning, and a
-//! normal day has none.
+//! What people do to their files between two loads: no row is doubled, and a normal day has no
+//! warning.
 
 use std::fs;
 use std::io::Write;
@@ -104,7 +104,7 @@ fn a_normal_day_has_no_warning() {
 }
 
 #[test]
-fn no_row_is_doubled_without_a_warning() {
+fn no_row_is_doubled() {
     for_each_load(&REPETITIONS, |outcome, ids, context| match outcome {
         Ok(_) => assert!(["1, 2, 3", "1, 2, 3, 4"].contains(&ids), "{context}: {ids}"),
         Err(_) => assert_eq!(ids, "1, 2", "{context}"),
@@ -112,7 +112,7 @@ fn no_row_is_doubled_without_a_warning() {
 }
 
 #[test]
-fn a_rewritten_partition_is_settled_as_its_warning_says() {
+fn a_rewritten_partition_is_settled_as_its_error_says() {
     for kind in KINDS {
         let target = Target::new(kind, "id BIGINT, qty BIGINT, day BIGINT");
         target.write("in/day=1/a.csv", MONDAY);
@@ -162,7 +162,7 @@ fn a_key_above_the_source_does_not_make_an_inbox_a_partition() {
 }
 
 #[test]
-fn a_lookup_in_the_place_of_the_source_gets_a_warning() {
+fn a_lookup_in_the_place_of_the_source_stops_the_load() {
     let target = Target::new("parquet", "");
     target.write("names.csv", "id,name\n1,a\n3,c\n");
     target.write("monday.csv", MONDAY);
@@ -173,5 +173,6 @@ fn a_lookup_in_the_place_of_the_source_gets_a_warning() {
     join("names", "monday").expect("the first load");
     let error = join("names", "tuesday").expect_err("nothing is loaded");
     assert!(error.message().contains("only the first file in FROM"), "{error}");
+    join("monday", "names").expect_err("its rows were loaded");
     assert_eq!(join("tuesday", "names").expect("a normal day"), "1");
 }

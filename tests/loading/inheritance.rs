@@ -2,12 +2,12 @@
 
 use swath::Engine;
 
-use super::Step::{self, Fails, Gives, Notes, Run, Write};
+use super::Step::{self, Fails, Gives, Notes, Run, Stops, Write};
 use super::{FIRST, FORMATS, LOAD, ROWS, SECOND, check, check_all_kinds, check_kind};
 use crate::rounds::some_of;
 
 const COLUMNS: &str = "id BIGINT, code VARCHAR";
-const WARNING: &str = "rows that no load has recorded";
+const UNRECORDED: &str = "rows that no load has recorded";
 const RECORD: &str = "COPY INTO '@/lake' FROM '@/raw' (ON_UNRECORDED 'record')";
 const THIRD: Step = Write("raw/c.csv", "id,code\n3,z\n");
 /// The target has the first file, and `old` has two.
@@ -62,19 +62,18 @@ fn every_other_way_to_add_the_rows_of_a_file_is_traced() {
         check_all_kinds(COLUMNS, &[START, &[Run(fill)], &end].concat());
     }
     check(
-        &[START, &[Run("COPY '@/raw/b.csv' TO '@/lake' (APPEND)"), Notes(LOAD, WARNING)]].concat(),
+        &[START, &[Run("COPY '@/raw/b.csv' TO '@/lake' (APPEND)"), Stops(LOAD, UNRECORDED)]]
+            .concat(),
     );
 }
 
 #[test]
 fn rows_without_a_record_need_a_decision() {
     let load = "COPY INTO '@/lake' FROM '@/raw' (ON_UNRECORDED 'load')";
-    for (decision, rows) in [
-        (Notes(LOAD, WARNING), "1 x, 1 x, 2 y"),
-        (Notes(load, ""), "1 x, 1 x, 2 y"),
-        (Notes(RECORD, ""), "1 x, 2 y"),
-    ] {
-        let steps = |fill| [FIRST, Run(fill), decision, SECOND, Notes(LOAD, ""), Gives(ROWS, rows)];
+    for (decision, rows) in [(Notes(load, ""), "1 x, 1 x, 2 y"), (Notes(RECORD, ""), "1 x, 2 y")] {
+        let stops = Stops(LOAD, UNRECORDED);
+        let steps =
+            |fill| [FIRST, Run(fill), stops, decision, SECOND, Notes(LOAD, ""), Gives(ROWS, rows)];
         check(&steps("COPY '@/raw' TO '@/lake/' (#)"));
         for kind in ["memory", "catalog"] {
             check_kind(kind, COLUMNS, &steps("INSERT INTO lake VALUES (1, 'x')"));
@@ -89,7 +88,8 @@ fn an_inherited_record_does_not_explain_earlier_rows() {
         SECOND,
         Run("COPY INTO '@/old' FROM '@/raw/a.csv' (#); COPY '@/raw/b.csv' TO '@/lake/' (#)"),
         Run("INSERT INTO '@/lake' FROM '@/old'"),
-        Notes(LOAD, WARNING),
+        Stops(LOAD, UNRECORDED),
+        Gives(RECORD, "0"),
         THIRD,
         Notes(LOAD, ""),
     ]);

@@ -1,5 +1,6 @@
 //! COPY INTO, with each kind of table as the target.
 
+mod ambiguity;
 mod changed_files;
 mod defaults;
 mod deliveries;
@@ -16,9 +17,9 @@ mod target;
 use std::fs;
 use std::path::Path;
 
-use swath::Engine;
+use swath::{Engine, ErrorCode};
 
-use self::Step::{Do, Fails, Gives, Notes, Run, Write};
+use self::Step::{Do, Fails, Gives, Notes, Run, Stops, Write};
 use crate::support::file_url;
 
 /// In SQL, `@` is a scratch directory and `#` the FORMAT option.
@@ -32,6 +33,8 @@ enum Step {
     Run(&'static str),
     Gives(&'static str, &'static str),
     Fails(&'static str, &'static str),
+    /// Fails because it may double or forget rows.
+    Stops(&'static str, &'static str),
 }
 
 const FORMATS: &[&str] = if cfg!(feature = "delta") { &["parquet", "delta"] } else { &["parquet"] };
@@ -65,11 +68,11 @@ fn check_kind(format: &str, columns: &str, steps: &[Step]) {
     let query = |sql: &str| {
         let sql = match columns {
             "" => sql.replace('#', &format!("FORMAT {format}")),
-            _ => sql.replace(" (#)", "").replace("'@/lake'", "lake"),
+            _ => sql.replace(" (#)", "").replace(", #)", ")").replace("'@/lake'", "lake"),
         };
         let sql = sql.replace("file://@", &file_url(dir.path()));
         let answer = engine.query(&sql.replace('@', &dir.path().to_string_lossy()));
-        answer.map_err(|error| format!("{error} {:?}", error.hints()))
+        answer.map_err(|error| format!("{error} {:?} {:?}", error.hints(), error.code()))
     };
     let run = |sql: &str| {
         let rows = crate::slt::rows(&query(sql)?);
@@ -96,6 +99,11 @@ fn check_kind(format: &str, columns: &str, steps: &[Step]) {
             Fails(sql, part) => {
                 let error = run(sql).expect_err(sql);
                 assert!(error.contains(part), "{format}: {sql}: {error}");
+            }
+            Stops(sql, part) => {
+                let error = run(sql).expect_err(sql);
+                let code = format!("{:?}", ErrorCode::AmbiguousInput);
+                assert!(error.contains(part) && error.ends_with(&code), "{format}: {sql}: {error}");
             }
         }
     }

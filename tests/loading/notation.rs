@@ -33,9 +33,10 @@ fn two_loads_agree_with_one_query() {
                 std::fs::write(dir.path().join(name), file(delimiter, id, value)).expect("writes");
                 rows(&format!("COPY INTO '{root}/lake' FROM '{root}/*.csv'")).is_ok()
             };
-            // Ambiguous dates define no column.
-            assert_eq!(load("a.csv", 1, first), first != "02/03/2024", "{first}");
-            if first == "02/03/2024" || !load("b.csv", 2, second) {
+            // Values with two readings define no column.
+            let is_ambiguous = first == "02/03/2024" || first == "1.500" && delimiter == ';';
+            assert_eq!(load("a.csv", 1, first), !is_ambiguous, "{first}");
+            if is_ambiguous || !load("b.csv", 2, second) {
                 continue;
             }
             let [loaded, queried] = ["lake", "*.csv"].map(|it| {
@@ -180,9 +181,7 @@ fn leading_zeros_are_never_dropped_silently() {
         Write("raw/x=90210/a.csv", "id\n1\n"),
         Run(LOAD),
         Write("raw/x=01/a.csv", "id\n2\n"),
-        Notes(LOAD, "leading zero"),
-        Write("raw/x=01234/a.csv", "id\n3\n"),
-        Fails(LOAD, "x=01234"),
+        Fails(LOAD, "x=01"),
     ]);
 }
 

@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use swath::Engine;
 
-use super::Step::{self, Do, Fails, Gives, Notes, Run, Write};
+use super::Step::{self, Do, Fails, Gives, Notes, Run, Stops, Write};
 use super::changed_files::{LOAD_NAMED, NAMED_COLUMNS};
 use super::{FIRST, LOAD, ROWS, SECOND, check, check_all_kinds};
 use crate::formats::archives::zip;
@@ -16,7 +16,7 @@ use crate::support::{scratch_copy, with_slashes};
 
 const COLUMNS: &str = "id BIGINT, code VARCHAR";
 const THIRD: Step = Write("raw/c.csv", "id,code\n3,z\n");
-const SKIP_DUPLICATES: &str = "COPY INTO '@/lake' FROM '@/raw' (ON_DUPLICATE 'skip')";
+const SKIP_DUPLICATES: &str = "COPY INTO '@/lake' FROM '@/raw' (ON_DUPLICATE 'skip', #)";
 
 pub(super) fn rename(dir: &Path, from: &str, to: &str) {
     fs::create_dir_all(dir.join(to).parent().expect("a parent")).expect("creates");
@@ -67,18 +67,18 @@ fn a_moved_source_and_its_changes_are_recognized() {
 
 #[test]
 fn a_second_file_with_the_same_content_needs_a_decision() {
-    let copy = Write("raw/copy.csv", "id,code\n1,x\n");
-    let warns = Notes(LOAD, "copy.csv, which has the same content");
-    let load_duplicates = "COPY INTO '@/lake' FROM '@/raw' (ON_DUPLICATE 'load')";
+    let copy = Write("raw/next.csv", "id,code\n1,x\n");
+    let stops = Stops(LOAD, "next.csv has the same content");
+    let load_duplicates = "COPY INTO '@/lake' FROM '@/raw' (ON_DUPLICATE 'load', #)";
     let is_gone = Do(|dir| {
         fs::remove_file(dir.join("raw/a.csv")).expect("removes");
-        touch(&dir.join("raw/copy.csv"));
+        touch(&dir.join("raw/next.csv"));
     });
     for start in
         some_of([&[FIRST, copy][..], &[FIRST, Run(LOAD), copy], &[FIRST, Run(LOAD), copy, is_gone]])
     {
         for (decision, rows) in [(SKIP_DUPLICATES, "1 x"), (load_duplicates, "1 x, 1 x")] {
-            let end = [warns, warns, Run(decision), Notes(LOAD, ""), Gives(ROWS, rows)];
+            let end = [stops, stops, Run(decision), Notes(LOAD, ""), Gives(ROWS, rows)];
             check_all_kinds(COLUMNS, &[start, &end].concat());
         }
     }
@@ -92,8 +92,8 @@ fn equal_content_in_another_directory_proves_no_move() {
         [Write("in/02/01/b.csv", "id,code\n3,z\n"), Write("in/02/01/empty.csv", "id,code\n")];
     let equal = [
         Write("in/02/01/a.csv", "id,code\n1,x\n"),
-        Notes(next, "a.csv, which has the same content"),
-        Gives("COPY INTO '@/lake' FROM '@/in/02/01' (ON_DUPLICATE 'load')", "1"),
+        Stops(next, "a.csv has the same content"),
+        Gives("COPY INTO '@/lake' FROM '@/in/02/01' (ON_DUPLICATE 'load')", "2"),
         Gives(ROWS, "1 x, 1 x, 2 y, 3 z"),
     ];
     check_all_kinds(COLUMNS, &[&start[..], &others, &equal].concat());
@@ -102,23 +102,13 @@ fn equal_content_in_another_directory_proves_no_move() {
 }
 
 #[test]
-fn equal_files_are_loaded_with_a_warning_if_their_names_are() {
-    let [b, c] = ["raw/b.csv", "raw/c.csv"].map(|name| Write(name, "id,code\n1,x\n"));
-    let renamed = Do(|dir| rename(dir, "raw/b.csv", "raw/done/b.csv"));
-    for load in some_of([
-        LOAD_NAMED,
-        "COPY INTO '@/lake' FROM read_csv('@/raw', filename => true) (#)",
-        "COPY INTO '@/lake' FROM (SELECT id, code, right(f, 5) AS filename
-         FROM (SELECT *, filename AS f FROM '@/raw') GROUP BY ALL) (#)",
-    ]) {
-        let (warns, count) =
-            (Notes(load, "same content"), Gives("SELECT count(*) FROM '@/lake'", "3"));
-        let steps = [FIRST, b, Gives(load, "2"), c, warns, renamed, Gives(load, "0"), count];
-        check_all_kinds(NAMED_COLUMNS, &steps);
+fn equal_files_need_a_decision_although_their_names_are_loaded() {
+    let equal = Write("raw/b.csv", "id,code\n1,x\n");
+    for load in
+        some_of([LOAD_NAMED, "COPY INTO '@/lake' FROM read_csv('@/raw', filename => true) (#)"])
+    {
+        check_all_kinds(NAMED_COLUMNS, &[FIRST, equal, Stops(load, "same content")]);
     }
-    let filtered = "COPY INTO '@/lake' FROM (FROM '@/raw' WHERE filename LIKE '%.csv') (#)";
-    let warns = Notes(filtered, "same content");
-    check_all_kinds(COLUMNS, &[FIRST, b, warns, warns, Gives(ROWS, "1 x")]);
     check_all_kinds(
         NAMED_COLUMNS,
         &[
@@ -127,10 +117,7 @@ fn equal_files_are_loaded_with_a_warning_if_their_names_are() {
             Run(LOAD_NAMED),
             Write("copy/a.csv", "id,code\n1,x\n"),
             Write("copy/b.csv", "id,code\n2,y\n"),
-            Notes(
-                "COPY INTO '@/lake' FROM (SELECT *, filename FROM '@/copy')",
-                "a loaded directory",
-            ),
+            Stops("COPY INTO '@/lake' FROM (SELECT *, filename FROM '@/copy')", "same content"),
             Gives("SELECT count(*) FROM '@/lake'", "2"),
         ],
     );
@@ -152,7 +139,7 @@ fn equal_names_or_contents_alone_do_not_identify_a_file() {
         Notes("COPY INTO '@/lake' FROM '@/days/2'", "none of these files"),
         Write("days/3/a.csv", "id\n2\n"),
         Do(|dir| touch(&dir.join("days/3/a.csv"))),
-        Notes("COPY INTO '@/lake' FROM '@/days/3'", "same content"),
+        Stops("COPY INTO '@/lake' FROM '@/days/3'", "same content"),
         Gives(ROWS, "1, 2"),
     ]);
     let header = "id,code\n";
@@ -218,7 +205,7 @@ fn the_empty_file_that_a_delete_leaves_counts_as_loaded() {
 }
 
 #[test]
-fn a_copy_of_a_table_has_its_record_or_a_warning() {
+fn a_copy_of_a_table_has_its_record_or_stops_a_load() {
     let load = "COPY INTO '@/new' FROM '@/raw'";
     for (copy, then) in some_of([
         ("COPY (FROM '@/lake') TO '@/new/' (#)", Gives(load, "0")),
@@ -227,19 +214,22 @@ fn a_copy_of_a_table_has_its_record_or_a_warning() {
             Gives(load, "0"),
         ),
         ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new/' (#, KEEP_LOAD_RECORD)", Gives(load, "0")),
-        ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new/' (#)", Notes(load, "ON_UNRECORDED")),
+        ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new/' (#)", Stops(load, "ON_UNRECORDED")),
         ("COPY (FROM '@/lake') TO '@/new' (#, APPEND)", Gives(load, "0")),
         (
             "COPY (FROM '@/lake') TO '@/new' (#, PARTITION_BY (code), REPLACE_PARTITIONS)",
             Gives(load, "0"),
         ),
-        ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (#, APPEND)", Notes(load, "ON_UNRECORDED")),
+        ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new' (#, APPEND)", Stops(load, "ON_UNRECORDED")),
         (
             "COPY INTO '@/new' FROM '@/raw/a.csv' (#); COPY (FROM '@/lake') TO '@/new' (APPEND)",
             Gives(load, "0"),
         ),
         ("COPY (FROM '@/lake' WHERE false) TO '@/new/' (#)", Notes(load, "")),
-        ("COPY (FROM '@/lake') TO '@/new/' (#, KEEP_LOAD_RECORD false)", Gives(load, "2")),
+        (
+            "COPY (FROM '@/lake') TO '@/new/' (#, KEEP_LOAD_RECORD false)",
+            Stops(load, "ON_UNRECORDED"),
+        ),
     ]) {
         check(&[FIRST, SECOND, Run(LOAD), Run(copy), then]);
     }
@@ -271,7 +261,7 @@ fn a_sheet_is_recognized_however_it_is_specified() {
         Run("COPY (SELECT 1 AS id, 'x' AS code) TO '@/b.xlsx'"),
         Gives("COPY INTO '@/lake' FROM '@/b.xlsx' (#)", "1"),
         Notes("COPY INTO '@/lake' FROM read_xlsx('@/b.xlsx', sheet => 1)", ""),
-        Notes("COPY INTO '@/lake' FROM read_xlsx('@/b.xlsx', range => 'A1:B9')", "another range"),
+        Stops("COPY INTO '@/lake' FROM read_xlsx('@/b.xlsx', range => 'A1:B9')", "another range"),
         Gives(ROWS, "1 x"),
     ]);
 }
@@ -309,7 +299,7 @@ fn a_checksum_proves_no_move() {
             Do(|dir| write_archive(&dir.join("3.zip"))),
             Do(|dir| touch(&dir.join("3.zip"))),
             Do(|dir| fs::remove_file(dir.join("2.zip")).expect("removes")),
-            Notes(load, "same content"),
+            Stops(load, "same content"),
         ],
     );
 }

@@ -1,12 +1,15 @@
 //! Which files a query of COPY INTO records.
 
-use super::Step::{Gives, Notes, Run, Write};
+use super::Step::{Gives, Notes, Run, Stops, Write};
 use super::{LOAD, check_all_kinds, check_kind};
 use crate::rounds::some_of;
 
 /// Runs a load of the partitions 1 to 3, and then one of all that it has not recorded.
 fn check_second_load(query: &str, row_count: &'static str) {
-    let load = format!("COPY INTO '@/lake' FROM ({}) (#)", query.replace("raw", "'@/raw' r"));
+    let load = format!(
+        "COPY INTO '@/lake' FROM ({}) (RECORD_FILTERED, #)",
+        query.replace("raw", "'@/raw' r")
+    );
     check_all_kinds(
         "id BIGINT, k BIGINT",
         &[
@@ -73,7 +76,7 @@ fn a_file_whose_rows_matter_is_recorded() {
 }
 
 #[test]
-fn a_condition_that_paths_do_not_decide_gives_a_warning() {
+fn a_condition_that_paths_do_not_decide_stops_the_load() {
     let undecided = [
         "FROM raw WHERE k = 1 OR id < 0",
         "FROM raw WHERE CASE WHEN id > 0 THEN filename END LIKE '%=1%'",
@@ -106,13 +109,14 @@ fn a_condition_that_paths_do_not_decide_gives_a_warning() {
         Write("raw/k=2/a.csv", "id\n2\n"),
         Run("CREATE TABLE ready AS SELECT 1 AS d"),
     ];
-    for (queries, options, warning) in [
+    for (queries, options, error) in [
         (&undecided[..], "FORCE", "paths alone"),
         (&undecided[..1], "FORCE, RECORD_FILTERED", ""),
         (&decided[..], "FORCE", ""),
     ] {
         for query in queries.iter().map(|it| it.replace("raw", "'@/raw' r")) {
-            steps.push(Notes(format!("COPY INTO lake FROM ({query}) ({options})").leak(), warning));
+            let load: &str = format!("COPY INTO lake FROM ({query}) ({options})").leak();
+            steps.push(if error.is_empty() { Notes(load, "") } else { Stops(load, error) });
         }
     }
     check_kind("memory", "id BIGINT, k BIGINT", &steps);

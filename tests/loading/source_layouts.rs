@@ -6,6 +6,7 @@ use super::Step::{Do, Fails, Gives, Notes, Run, Write};
 use super::{FIRST, LOAD, ROWS, SECOND, check, check_all_kinds, check_format};
 
 const READ: &str = "FROM '@/raw'";
+const COUNT: &str = "SELECT count(*) FROM '@/raw'";
 const FINDINGS: &str = "SELECT kind FROM check('@/raw')";
 
 #[test]
@@ -48,12 +49,12 @@ fn equal_files_with_other_path_keys_are_loaded() {
 }
 
 #[test]
-fn a_key_that_loses_its_zero_is_reported_by_a_later_load() {
+fn a_key_that_would_lose_its_zero_stops_a_later_load() {
     check(&[
         Write("raw/state=36/a.csv", "n\n1\n"),
         Notes(LOAD, ""),
         Write("raw/state=06/a.csv", "n\n2\n"),
-        Notes(LOAD, "leading zero"),
+        Fails(LOAD, "state=06"),
         Notes("SELECT n FROM '@/raw'", ""),
         Notes("FROM read_csv('@/raw', hive_types => {'state': 'VARCHAR'})", ""),
     ]);
@@ -73,9 +74,10 @@ fn a_file_of_the_same_name_is_a_copy_only_if_its_rows_agree() {
             Run(convert),
             Notes(READ, ""),
             Write("raw/a.csv", "id,code\n1,x\n2,y\n"),
-            Notes(READ, "seems to be a copy"),
+            Notes(READ, "same rows in two formats"),
+            Fails(COUNT, "raw/**/*.csv'"),
+            Gives("SELECT count(*) FROM '@/raw' WHERE filename LIKE '%.csv'", "2"),
             Gives(FINDINGS, "duplicate"),
-            Notes(LOAD, "raw/a.csv"),
             Notes("FROM '@/raw/**/*.csv'", ""),
         ];
         check_format("parquet", &steps);
@@ -83,30 +85,83 @@ fn a_file_of_the_same_name_is_a_copy_only_if_its_rows_agree() {
 }
 
 #[test]
-fn small_parts_and_files_without_rows_are_not_duplicates() {
+fn parts_of_a_series_and_files_without_rows_are_not_duplicates() {
     let steps = [
         Write("raw/a.csv", "id,code\n"),
-        Write("raw/b.csv", "id,code\n"),
+        Write("raw/a_old.csv", "id,code\n"),
         Run("COPY (FROM '@/raw/a.csv') TO '@/raw/a.csv.gz'"),
-        Run("COPY (FROM '@/raw/a.csv') TO '@/raw/b.csv.gz'"),
-        Write("raw/part-1.csv", "id,code\n1,x\n"),
-        Write("raw/part-2.csv", "id,code\n1,x\n"),
+        Write("raw/2024-01-01.csv", "id,code\n1,x\n2,y\n"),
+        Write("raw/2024-01-02.csv", "id,code\n1,x\n2,y\n"),
+        Write("raw/oslo.csv", "id,code\n3,z\n"),
+        Write("raw/bergen.csv", "id,code\n3,z\n"),
         Notes(READ, ""),
-        Write("raw/part-2 (1).csv", "id,code\n1,x\n"),
-        Notes(READ, "same content"),
-        Do(|dir| {
-            let rows = String::from_iter((1000..1200).map(|id| format!("{id},x\n")));
-            for name in ["raw/part-1.csv", "raw/part-2.csv"] {
-                fs::write(dir.join(name), format!("id,code\n{rows}")).expect("writes");
-            }
-        }),
-        Notes(READ, "part-2.csv have the same content"),
+        Gives(COUNT, "6"),
     ];
     check_format("parquet", &steps);
 }
 
 #[test]
-fn parts_of_an_uncommitted_databricks_write_are_reported() {
+fn a_copy_is_read_only_without_its_original_or_by_name() {
+    let steps = [
+        Write("raw/march.csv", "id,code\n1,x\n2,y\n"),
+        Write("raw/march (1).csv", "id,code\n1,x\n2,y\n"),
+        Write("raw/march - Copy.csv", "\u{feff}id,code\r\n1,x\r\n2,y\r\n"),
+        Write("raw/latest.csv", "id,code\n1,x\n2,y\n"),
+        Write("raw/march (2).csv", "id,code\n3,z\n"),
+        Gives(COUNT, "3"),
+        Notes(COUNT, "a copy of"),
+        Gives(FINDINGS, "duplicate"),
+        Gives("SELECT count(*) FROM '@/raw' WHERE filename LIKE '%latest.csv'", "2"),
+        Gives("SELECT count(*) FROM read_csv(['@/raw', '@/raw/latest.csv'])", "5"),
+        Fails("FROM '@/raw' WHERE filename LIKE '%latest.csv' OR id = 1", "same content"),
+    ];
+    check_format("parquet", &steps);
+}
+
+#[test]
+fn equal_files_in_different_partitions_are_data() {
+    let steps = [
+        Write("raw/k=1/march.csv", "id\n1\n2\n"),
+        Write("raw/k=2/latest.csv", "id\n1\n2\n"),
+        Gives(COUNT, "4"),
+    ];
+    check_format("parquet", &steps);
+}
+
+#[test]
+fn other_equal_files_are_a_doubt() {
+    let steps = [
+        Write("raw/march.csv", "id\n1\n"),
+        Write("raw/march_old.csv", "id\n1\n"),
+        Notes(READ, "same content"),
+        Fails(COUNT, "same content"),
+        Gives("SELECT count(*) FROM '@/raw' WHERE filename NOT LIKE '%old.csv'", "1"),
+        Gives("SELECT count(*) FROM read_csv(['@/raw', '@/raw/march_old.csv'])", "2"),
+    ];
+    check_format("parquet", &steps);
+}
+
+#[test]
+fn no_change_brings_back_the_rows_of_a_copy() {
+    let steps = [
+        Run("COPY (SELECT 1 AS id) TO '@/raw/' (FORMAT parquet)"),
+        Run("COPY (SELECT 2 AS id) TO '@/raw/march.parquet'"),
+        Do(|dir| {
+            let copy = dir.join("raw/march (1).parquet");
+            fs::copy(dir.join("raw/march.parquet"), copy).expect("copies");
+        }),
+        Fails("DELETE FROM '@/raw' WHERE id = 2", "is a copy of"),
+        Fails("UPDATE '@/raw' SET id = 3", "is a copy of"),
+        Run("OPTIMIZE '@/raw' FORCE"),
+        Gives(COUNT, "2"),
+        Run("COPY (FROM '@/raw') TO '@/raw' (OVERWRITE)"),
+        Gives(COUNT, "2"),
+    ];
+    check_format("parquet", &steps);
+}
+
+#[test]
+fn parts_of_an_uncommitted_databricks_write_are_skipped() {
     let steps = [
         FIRST,
         SECOND,
@@ -115,12 +170,38 @@ fn parts_of_an_uncommitted_databricks_write_are_reported() {
         Notes(READ, ""),
         Write("raw/part-0-tid-11-a-c000.csv", "id,code\n3,z\n"),
         Notes(READ, "not committed"),
-        Notes("FROM '@/raw/*.csv'", "not committed"),
-        Gives(FINDINGS, "layout"),
-        Notes(LOAD, "not committed"),
-        Write("raw/_committed_11", "{}"),
+        Gives(COUNT, "2"),
+        Gives("SELECT count(*) FROM '@/raw/*.csv'", "2"),
+        Gives("SELECT count(*) FROM read_csv(['@/raw', '@/raw/part-0-tid-11-a-c000.csv'])", "3"),
+        Gives("SELECT count(*) FROM read_csv('@/raw', ignore_table_log => true)", "3"),
+        Fails("FROM '@/raw/part-*.csv'", "not committed"),
+        Gives(FINDINGS, "skipped"),
+        Gives(LOAD, "2"),
+        Write("raw/_committed_11", r#"{"added":["part-0-tid-11-a-c000.csv"],"removed":[]}"#),
         Notes(READ, ""),
         Notes("FROM '@/raw/*.csv'", ""),
+        Gives(LOAD, "1"),
+        // Another attempt at the same task.
+        Write("raw/part-0-tid-11-b-c000.csv", "id,code\n3,z\n"),
+        Gives(COUNT, "3"),
+    ];
+    check_format("parquet", &steps);
+}
+
+#[test]
+fn the_log_of_a_spark_streaming_job_is_followed() {
+    let steps = [
+        Write("raw/part-0-a-c000.csv", "id\n1\n"),
+        Write("raw/part-0-b-c000.csv", "id\n2\n"),
+        Write("raw/by_hand.csv", "id\n3\n"),
+        Write("raw/_spark_metadata/0", "v1\n{\"path\":\"file:///old/part-0-a-c000.csv\"}"),
+        Gives(COUNT, "2"),
+        Write("raw/_spark_metadata/2", "v1"),
+        Fails(COUNT, "is incomplete"),
+        Gives("SELECT count(*) FROM read_csv('@/raw', ignore_table_log => true)", "3"),
+        Write("raw/_spark_metadata/1", "v1\n{\"path\":\"file:///old/part-0-b-c000.csv\"}"),
+        Notes(READ, ""),
+        Gives(COUNT, "3"),
     ];
     check_format("parquet", &steps);
 }

@@ -53,7 +53,7 @@ CASES = {
     ),
     "wide decimal": ("numeric(38, 0)", [10**38 - 1, 10**38 - 2, 0], [], [], ["'" + "9" * 37 + "8'::DECIMAL(38, 0)"]),
     "rounded decimal": ("numeric(3, -2)", [100, 200], [], [], ["149", "100"]),
-    "numeric": ("numeric", ["1.0", "1.00", "10", "9", "NaN"], [], [], ["'1.0'", "'9'"]),
+    "numeric": ("numeric", ["1.0", "1.00", "10", "9"], COMPARISONS, ["1.00", "9.00"], ["'1.0'", "0.995"]),
     "float4": ("float4", FLOATS, [], [], FLOAT_CONSTANTS),
     "float8": ("float8", FLOATS, [], [], FLOAT_CONSTANTS),
     "date": (

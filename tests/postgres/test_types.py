@@ -32,6 +32,9 @@ NATIVE = {
     "oid": ("BIGINT", "v", [0, 2**32 - 1]),
     "float4": ("REAL", "v::float8", ["-3.4028235e38", "1e-45", "0.1", "-0", "NaN", "Infinity", "-Infinity"]),
     "float8": ("DOUBLE", "v", ["1.7976931348623157e308", "5e-324", "0.1", "-0", "NaN", "Infinity", "-Infinity"]),
+    "numeric": ("DECIMAL(38,2)", "v::numeric(38,2)", ["0", "1.10", "-5.500", "9" * 36]),
+    "any_number": ("DECIMAL(38,2)", "v::numeric(38,2)", ["1.10"]),
+    "numeric(39,0)": ("DECIMAL(38,0)", "v", [10**38 - 1]),
     "numeric(1,0)": ("DECIMAL(1,0)", "v", [-9, 0, 9]),
     "numeric(12,2)": ("DECIMAL(12,2)", "v", ["-9999999999.99", "0", "0.01", "10000", "100000000.10"]),
     "numeric(38,0)": ("DECIMAL(38,0)", "v", [10**38 - 1, 1 - 10**38, 10**37, 0]),
@@ -78,10 +81,6 @@ RANGES = {
 }
 # Types that arrive as their text. Those without values accept no input.
 TEXTUAL = {
-    "numeric": ["0", "1.10", "-1e-1000", "9" * 1000, "NaN", "Infinity", "-Infinity"],
-    "numeric(39,0)": [10**39 - 1],
-    "numeric(38,-1)": [10**38],
-    "numeric(2,39)": ["1e-39"],
     "aclitem": ["admin=r*w/admin"],
     "bit": ["0", "1"],
     "varbit": ["", "10" * 100],
@@ -134,7 +133,6 @@ TEXTUAL = {
     "pg_ndistinct": [],
     "pg_node_tree": [],
     "pair": ["(,)", '(1,"a ""b"", c")', '(,"")'],
-    "any_number": ["1.10"],
 }
 USER_TYPES = """
 CREATE TYPE mood AS ENUM ('sad', 'it''s ok', '');
@@ -253,6 +251,11 @@ def test_a_value_that_we_cannot_hold_is_an_error_with_a_way_out(db, swath):
         "'262143-01-01'::timestamp",
         "'294276-12-31 23:59:59.999999'::timestamp",
         "'NaN'::numeric(10, 2)",
+        "'-Infinity'::numeric",
+        "1e-39::numeric",
+        "1e36::numeric",
+        "1e38::numeric(39, 0)",
+        "1e1000::numeric",
         "'24:00:00'::time",
         "'2562048 hours'::interval",
         "'{{1,2},{3,4}}'::int[]",
@@ -272,10 +275,16 @@ def test_a_value_that_we_cannot_hold_is_an_error_with_a_way_out(db, swath):
     assert swath.rows(db.attach, "SELECT id FROM pg.odd0") == [(1,)]
 
 
-def test_an_unbounded_numeric_has_a_note(db, swath):
-    unused, used = swath.run_each([db.attach], ['SELECT id FROM pg."numeric values"', 'FROM pg."numeric values"'])
-    assert unused["notes"] == []
-    assert "`v` is a numeric" in used["notes"][0]["message"]
+def test_an_unbounded_numeric_gets_the_places_that_its_values_need(db, swath):
+    db.execute("""CREATE TABLE rates AS SELECT i AS id, (CASE WHEN i = 20000 THEN 0.00012500 ELSE i END)::numeric AS v,
+        ARRAY[i / 8.0] AS eighths FROM generate_series(1, 20000) i""")
+    for query, types, expected in [
+        ("SELECT min(v), max(v) FROM pg.rates", ["DECIMAL(38,6)"] * 2, [(0.000125, 19999)]),
+        ("SELECT v FROM pg.rates WHERE id % 10000 = 0", ["DECIMAL(38,6)"], [(10000,), (0.000125,)]),
+        ("SELECT eighths[1] FROM pg.rates WHERE id = 3", ["DECIMAL(38,3)"], [(0.375,)]),
+    ]:
+        result = swath.run(db.attach, query)[-1]
+        assert ([column["type"] for column in result["columns"]], rows(result)) == (types, expected)
 
 
 def test_the_settings_of_the_server_do_not_change_a_value(server, swath):

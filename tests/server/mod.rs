@@ -1,3 +1,4 @@
+mod doubts;
 mod flight;
 mod log;
 mod postgres;

@@ -37,10 +37,6 @@ fn every_pair_of_types_in_every_spelling() {
             session.query(&sql).map(|answer| rows(&answer)).map_err(|error| error.to_string())
         };
         for (target, _) in some_of(VALUES) {
-            // Only a CAST of a single value counts seconds here, and the others nanoseconds.
-            if (*source, *target) == ("BIGINT", "TIMESTAMP_NS") {
-                continue;
-            }
             let mut casts = vec![
                 format!("([x]::{target}[])[1]"),
                 format!("({{'a': x}}::STRUCT(a {target})).a"),

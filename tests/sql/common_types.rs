@@ -1,7 +1,7 @@
 //! Values that a common type could lose: far dates, nanoseconds, and the parts of a string.
 
 use swath::parts::shell::function_examples;
-use swath::{Engine, NoteKind, Session};
+use swath::{Engine, ErrorCode, Session};
 
 use crate::rounds::some_of;
 use crate::slt::rows;
@@ -75,6 +75,7 @@ fn a_string_keeps_its_time_and_its_digits() {
                     run(&session, &select("@", [other, ""])),
                     "{sql}"
                 ),
+                Err(error) if error.code() == ErrorCode::DatatypeMismatch => {}
                 Err(error) => assert!(error.to_string().contains("without"), "{sql}: {error}"),
             }
         }
@@ -82,25 +83,19 @@ fn a_string_keeps_its_time_and_its_digits() {
 }
 
 #[test]
-fn numbers_that_sort_as_strings_have_a_warning() {
+fn branches_never_turn_numbers_into_strings() {
     let session = open("UTC", "9 AS n, '10' AS s");
-    let warns = |value: &str, query: &str| {
-        let sql = format!("WITH u AS (SELECT {value} AS x FROM t) SELECT {query}");
-        session.query(&sql).expect(&sql).notes().iter().any(|note| note.kind == NoteKind::Cast)
-    };
-    for query in [
-        "max(x) FROM u",
-        "x FROM u ORDER BY 1",
-        "rank() OVER (ORDER BY x) FROM u",
-        "x < '5' FROM u",
-        "list(1 ORDER BY x) FROM u",
-    ] {
-        assert!(warns("nvl(n, s)", query) && warns("if(yes, s, 0)", query), "{query}");
-        for value in ["nvl(n, s::DOUBLE)", "nvl(n::VARCHAR, s)", "nvl(n, 'none')"] {
-            assert!(!warns(value, query), "{value}: {query}");
+    for place in ["nvl(@, #)", "if(yes, @, #)", "CASE WHEN yes THEN @ ELSE # END"] {
+        for values in [["n", "s"], ["s", "0"], ["n", "'none'"], ["[n]", "[s]"]] {
+            let sql = select(place, values);
+            let error = session.query(&sql).expect_err(&sql);
+            assert_eq!(error.code(), ErrorCode::DatatypeMismatch, "{sql}: {error}");
         }
+        let is_less = format!("{place} < #");
+        check(&session, &[&is_less], ["n", "'10'"], "true");
+        check(&session, &[&is_less], ["n", "s::DOUBLE"], "true");
+        check(&session, &[&is_less], ["n::VARCHAR", "s"], "false");
     }
-    assert!(!warns("nvl(n, s)", "x, x = '9', max(x::INT) FROM u GROUP BY x"));
 }
 
 #[test]

@@ -4,6 +4,7 @@ mod casts;
 mod common_types;
 mod comparisons;
 mod differences;
+mod distinct_aggregates;
 mod expression_bounds;
 mod function_examples;
 mod logical_types;

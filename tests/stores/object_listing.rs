@@ -109,6 +109,7 @@ fn uncommitted_parts_are_reported() {
     let bucket = Bucket::refusing(None);
     bucket.put("t/_started_1", b"");
     bucket.put("t/part-0-tid-1-a.csv", b"id\n1\n");
+    bucket.put("t/part-1.csv", b"id\n2\n");
     for note_count in [1, 0] {
         for sql in ["FROM '@t'", "FROM '@t/part-*.csv'"] {
             assert_eq!(bucket.query(sql).expect(sql).notes().len(), note_count, "{sql}");

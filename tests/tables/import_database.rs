@@ -94,6 +94,13 @@ fn csv_values_are_read_exactly() {
 }
 
 #[test]
+fn foreign_keys_are_left_out() {
+    let schema = "CREATE TABLE p(i INTEGER PRIMARY KEY);
+        CREATE TABLE t(i INTEGER REFERENCES p(i), s VARCHAR, FOREIGN KEY (i) REFERENCES p(i));";
+    check([schema, LOAD, "i,s\n,x\n"], Ok(("SELECT s FROM t", "x")));
+}
+
+#[test]
 fn definitions_see_their_own_schema_and_later_views() {
     let schema = "CREATE SCHEMA s;
         CREATE TABLE t(i INTEGER, s VARCHAR);

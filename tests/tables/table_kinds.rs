@@ -104,7 +104,7 @@ const SCRIPTS: &[(&str, &str)] = &[
          INSERT INTO $t VALUES (4, DEFAULT, 'a'), (5, NULL, 'a')
          UPDATE $t SET v = DEFAULT WHERE k = 1
          MERGE INTO $t t USING (SELECT 6 AS k) s USING (k) WHEN NOT MATCHED THEN INSERT (k, p) VALUES (s.k, 'b')
-         COPY INTO $t FROM (SELECT k + 4 AS k, p FROM '$d/raw')
+         COPY INTO $t FROM (SELECT k + 4 AS k, p FROM '$d/raw') (ON_UNRECORDED 'load')
          ALTER TABLE $t ALTER v DROP DEFAULT
          INSERT INTO $t (k, p) VALUES (8, 'a')
          SELECT k, v FROM $t => 1,42 2,20 3,42 4,42 5, 6,42 7,42 8,",
@@ -135,7 +135,7 @@ const SCRIPTS: &[(&str, &str)] = &[
          UPDATE $t SET k = 2 WHERE k = 1 => !23505
          UPDATE $t SET k = k + 1 => 2
          UPDATE $t SET p = 'c' => 2
-         COPY INTO $t FROM '$d/raw' => !23505
+         COPY INTO $t FROM '$d/raw' (ON_UNRECORDED 'load') => !23505
          MERGE INTO $t t USING (VALUES (3), (9)) s(k) USING (k) \
              WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (3, 33, 'a') => 2
          MERGE INTO $t t USING (VALUES (9)) s(k) USING (k) WHEN NOT MATCHED THEN INSERT VALUES (2, 0, 'a') => !23505

@@ -245,6 +245,27 @@ fn the_committed_view_has_no_change_of_the_transaction() {
 }
 
 #[test]
+fn an_always_identity_takes_no_value_but_its_default() {
+    for has_catalog in [false, true] {
+        let (session, _dir) = prepare(has_catalog);
+        run(&session, "CREATE TABLE a (id INT GENERATED ALWAYS AS IDENTITY UNIQUE, n INT)");
+        run(&session, "INSERT INTO a (n) VALUES (0); INSERT INTO a VALUES (DEFAULT, 0)");
+        for change in [
+            "INSERT INTO a VALUES (DEFAULT, 0), (7, 0)",
+            "INSERT INTO a BY NAME SELECT 7 AS id",
+            "INSERT INTO a (n) VALUES (0) ON CONFLICT (id) DO UPDATE SET id = 7",
+            "UPDATE a SET id = 7",
+            "MERGE INTO a USING (SELECT 7 AS k) s ON id = k WHEN NOT MATCHED THEN INSERT VALUES (k, 0)",
+        ] {
+            let error = session.query(change).expect_err(change);
+            assert!(error.message().contains("GENERATED ALWAYS"), "{change}: {error}");
+        }
+        assert_eq!(run(&session, "SELECT id FROM a ORDER BY id"), "1/2");
+        run(&session, "ALTER TABLE a ALTER COLUMN id DROP DEFAULT; INSERT INTO a VALUES (7, 0)");
+    }
+}
+
+#[test]
 fn an_identity_column_has_a_sequence_for_as_long_as_it_exists() {
     let declarations = [
         ("SERIAL", "1/2"),

@@ -21,7 +21,7 @@ const CHANGES: [&str; 10] = [
     "COPY 'a.csv' TO 't' (PARTITION_BY (k), OVERWRITE_OR_IGNORE)",
     "COPY 'a.csv' TO 't' (APPEND)",
     "INSERT INTO 't' FROM 'a.csv'",
-    "COPY INTO 't' FROM 'a.csv'",
+    "COPY INTO 't' FROM 'a.csv' (ON_UNRECORDED 'load')",
     "UPDATE 't' SET id = 9 WHERE id = 8",
     "DELETE FROM 't' WHERE id = 8",
     "MERGE INTO 't' t USING (SELECT 8 AS id) s ON t.id = s.id WHEN MATCHED THEN DELETE",
@@ -129,10 +129,11 @@ fn by_products_stop_no_write_to_a_directory() {
 
 #[test]
 fn a_change_keeps_the_other_rows_and_the_names_of_their_files() {
-    let rows = "COPY (FROM (VALUES (7), (8)) t(id))";
+    let oslo = "COPY (FROM (VALUES (7), (8)) t(id)) TO 't/k=1/oslo.parquet'";
+    let lima = "COPY (FROM (VALUES (8), (7)) t(id)) TO 't/k=1/lima.parquet'";
     for sql in CHANGES {
         let dir = Scratch::with_table();
-        dir.query(&format!("{rows} TO 't/k=1/oslo.parquet'; {rows} TO 't/k=1/lima.parquet'"));
+        dir.query(&format!("{oslo}; {lima}"));
         dir.query("INSERT INTO 't' VALUES (7, 1)");
         dir.query(sql);
         assert_eq!(dir.query("SELECT count(*) FROM 't' WHERE id = 7"), "3\n", "{sql}");

@@ -399,7 +399,7 @@ fn appended_values_read_back_unchanged() {
         "COPY (SELECT 9 AS v, '1' AS \"K\") TO '$' (PARTITION_BY (k), REPLACE_PARTITIONS)";
     for (files, script, expected) in [
         (&[("README.md", "#"), ("_a.json", "{}"), ("k=1/a.csv", one)][..], replace, "9 1"),
-        (&[("k=01/a.csv", one), ("k=x/.keep", "")], replace, "9 1"),
+        (&[("k=01/a.csv", one), ("k=x/.keep", "")], replace, "1 01 9 1"),
         (&[("k=01/a.csv", one), ("k=x/a.csv", one)], replace, "1 01 1 x 9 1"),
         // A writer died after it committed and before it deleted the replaced files.
         (
@@ -883,10 +883,10 @@ fn partitions_that_are_read_as_one_are_reported() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().display();
     let sql = format!(
-        "COPY (FROM (VALUES ('01', 1), ('1', 2)) t(k, v)) TO '{path}' (FORMAT csv, PARTITION_BY (k)); FROM '{path}'"
+        "COPY (FROM (VALUES ('01', 1), ('1', 2)) t(m, v)) TO '{path}' (FORMAT csv, PARTITION_BY (m)); FROM '{path}'"
     );
     let answer = Engine::open().and_then(|engine| engine.query(&sql)).expect("answers");
-    assert!(format!("{:?}", answer.notes()).contains("k=01 and k=1"), "{:?}", answer.notes());
+    assert!(format!("{:?}", answer.notes()).contains("m=01 and m=1"), "{:?}", answer.notes());
 }
 
 #[test]

@@ -115,6 +115,10 @@ class DDLCompiler(compiler.DDLCompiler):
             raise exc.CompileError("swath supports Identity only on an integer primary key and without always=True")
         return self.preparer.format_nextval(sequence) if sequence else super().get_column_default_string(column)
 
+    def visit_foreign_key_constraint(self, constraint: Any, **kw: Any) -> str:
+        # Relationships need foreign keys, which swath cannot check.
+        return super().visit_foreign_key_constraint(constraint, **kw) + " NOT ENFORCED"
+
     def visit_create_table(self, create: Any, **kw: Any) -> str:
         sequences = [self.process(CreateSequence(each, if_not_exists=True)) for each in self._sequences(create.element)]
         return ";".join([*sequences, super().visit_create_table(create, **kw)])

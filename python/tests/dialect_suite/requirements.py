@@ -19,7 +19,7 @@ SUPPORTED = """
     autocommit savepoints transactional_ddl
 """
 
-NO_FOREIGN_KEYS = "foreign keys are accepted with a note, and neither checked nor kept"
+NO_FOREIGN_KEYS = "foreign keys are declared NOT ENFORCED, and not kept"
 NO_INDEXES = "an index that is not unique is accepted with a note, and not kept"
 
 EXCLUDED = {

@@ -91,6 +91,7 @@ error_codes! {
     FailedTransaction "25P02" "in_failed_sql_transaction" "An earlier write of the transaction failed.",
     InvalidSavepoint "3B001" "invalid_savepoint_specification" "A savepoint does not exist.",
     WrongObjectType "42809" "wrong_object_type" "A name refers to another kind of object, such as a view instead of a table.",
+    AmbiguousInput "22W01" "ambiguous_input" "A file can be read in more than one way, and the result depends on which is meant.",
 }
 
 impl ErrorCode {

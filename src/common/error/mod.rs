@@ -160,6 +160,8 @@ pub enum Detail {
     RejectedBy(String),
     /// The function or operator of the statement that has failed, near the position of the error.
     WrittenName(String),
+    /// A `numeric` of PostgreSQL has more decimal places than the DECIMAL that it is read as.
+    LargerScale,
 }
 
 /// The delimiters of an error that is encoded as a token; see [`Error::to_token`].

@@ -8,7 +8,7 @@ use crate::secrets::mask_url_secrets;
 use crate::units::quote_literal;
 
 /// Which files of a location the options of a hint may be applied to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Suits {
     /// They change nothing in a file that lacks the problem.
     AllFiles,

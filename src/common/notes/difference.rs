@@ -15,7 +15,6 @@ pub enum Difference {
     JoinOrder,
     ListDistance,
     ListaggSeparator,
-    NaturalCrossJoin,
     RowWithNull,
     SimilarToPercent,
     TimeSpecifier,
@@ -61,10 +60,6 @@ impl Difference {
             Self::ListaggSeparator => {
                 "`listagg(x)` has no separator, and in DuckDB a comma; write listagg(x, '') or \
                  listagg(x, ',')"
-            }
-            Self::NaturalCrossJoin => {
-                "a NATURAL JOIN without a common column joins every pair of rows, and in DuckDB is \
-                 an error; write CROSS JOIN, or JOIN ... ON"
             }
             Self::RowWithNull => {
                 "a comparison of rows can be NULL if a field is NULL; to compare NULL as a value, \

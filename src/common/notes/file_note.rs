@@ -2,13 +2,12 @@
 //!
 //! Invariant: following a hint changes only the rows of files that have that hint.
 
-use std::collections::BTreeMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::panic::Location;
 
 use serde::{Deserialize, Serialize};
 
-use super::{NoteKind, NoteTag, TotalRows};
+use super::{Doubt, Doubted, NoteKind, NoteTag};
 use crate::units::quote_literal;
 
 /// A note that inspecting a file produced. It is cached with the file's layout.
@@ -21,27 +20,23 @@ pub struct FileNote {
     /// The columns that the note is about; empty if it is about the whole file.
     pub columns: Vec<String>,
     pub hints: Vec<Hint>,
+    /// What it leaves open, if a statement can depend on that.
+    pub doubt: Option<Doubt>,
     /// Whether the name of the file is still to be put before the message.
     pub is_detached: bool,
-    /// If the finding may be a coincidence: one of `2^chance_bits` ordinary files has it too.
-    pub chance_bits: Option<u8>,
     /// What is put before the message in place of the file's name, such as a sheet.
     pub name: Option<String>,
-    /// The rows that it is about, if they are totals.
-    pub totals: Option<TotalRows>,
     /// Stands for the place in the code that made the note. Notes from one place are similar.
     pub origin: u64,
 }
 
-/// What the user can do about a finding. At least one of the options and the filter is set.
+/// What the user can do about a finding.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Hint {
     /// Such as `to skip it`.
     pub purpose: String,
     /// Such as `skip_footer => 1`.
-    pub options: Option<String>,
-    /// A condition with the same effect, which is true for the rows to keep.
-    pub filter: Option<String>,
+    pub options: String,
     /// The sheet that the options are for, if the file is a workbook.
     pub sheet: Option<String>,
 }
@@ -55,10 +50,9 @@ impl FileNote {
             tag: None,
             columns: Vec::new(),
             hints: Vec::new(),
+            doubt: None,
             is_detached: false,
-            chance_bits: None,
             name: None,
-            totals: None,
             origin: BuildHasherDefault::<DefaultHasher>::default().hash_one(Location::caller()),
         }
     }
@@ -80,16 +74,13 @@ impl FileNote {
 
     /// Adds a hint to read the file with these options.
     pub fn with_options(mut self, purpose: impl Into<String>, options: impl Into<String>) -> Self {
-        let (purpose, options) = (purpose.into(), Some(options.into()));
-        self.hints.push(Hint { purpose, options, filter: None, sheet: None });
+        self.hints.push(Hint { purpose: purpose.into(), options: options.into(), sheet: None });
         self
     }
 
-    /// Adds a hint to keep only the rows of the file for which a condition is true.
-    pub fn with_filter(mut self, purpose: impl Into<String>, filter: impl Into<String>) -> Self {
-        let (purpose, filter) = (purpose.into(), Some(filter.into()));
-        self.hints.push(Hint { purpose, options: None, filter, sheet: None });
-        self
+    /// Whether it leaves open that some rows are totals.
+    pub fn doubts_totals(&self) -> bool {
+        self.doubt.as_ref().is_some_and(|doubt| matches!(doubt.doubted, Doubted::Totals(_)))
     }
 
     /// Removes the name of the file from the start of the message, so that files can share the note.
@@ -102,7 +93,7 @@ impl FileNote {
 
     /// The message and the hints, for a file that is read alone.
     pub fn text(&self, file: &str) -> String {
-        self.format_with(file, Hint::format_for_all)
+        self.format_with(file, false, Hint::format_for_all)
     }
 
     pub(super) fn format_finding(&self, file: &str) -> String {
@@ -110,8 +101,14 @@ impl FileNote {
         if self.is_detached { format!("{name}: {}", self.message) } else { self.message.clone() }
     }
 
-    pub(super) fn format_with(&self, file: &str, format: impl Fn(&Hint) -> String) -> String {
-        let finding = self.format_finding(file);
+    pub(super) fn format_with(
+        &self,
+        file: &str,
+        has_other_files: bool,
+        format: impl Fn(&Hint) -> String,
+    ) -> String {
+        let mut finding = self.format_finding(file);
+        finding.extend(self.doubt.as_ref().map(|it| it.format_readings(has_other_files)));
         self.hints.iter().fold(finding, |text, hint| format!("{text}; {}", format(hint)))
     }
 }
@@ -119,35 +116,19 @@ impl FileNote {
 impl Hint {
     /// The hint for a statement in which it suits every file.
     pub(super) fn format_for_all(&self) -> String {
-        match (&self.options, self.filter.as_deref().unwrap_or_default()) {
-            (Some(options), _) => format!("{}: {options}", self.purpose),
-            (None, filter) => format!("{}: WHERE {filter}", self.purpose),
-        }
+        format!("{}: {}", self.purpose, self.options)
     }
 
     /// The hint as a read of one file, because options apply to all files of a read.
     pub(super) fn format_separate_read(&self, file: &str) -> String {
         let file = quote_literal(file);
-        let read = match (&self.options, &self.sheet) {
-            (Some(options), Some(sheet)) => {
+        let options = &self.options;
+        let read = match &self.sheet {
+            Some(sheet) => {
                 format!("read_xlsx({file}, sheet => {}, {options})", quote_literal(sheet))
             }
-            (Some(options), None) => format!("read_csv({file}, {options})"),
-            (None, _) => format!("{file} WHERE {}", self.filter.as_deref().unwrap_or_default()),
+            None => format!("read_csv({file}, {options})"),
         };
         format!("{}, read this file separately: FROM {read}", self.purpose)
     }
-}
-
-/// One condition that applies each filter to its own file, which comes first.
-pub(super) fn format_filters(filters: &[(&str, &str)]) -> String {
-    let mut files = BTreeMap::<&str, Vec<String>>::new();
-    for &(file, filter) in filters {
-        files.entry(filter).or_default().push(quote_literal(file));
-    }
-    let conditions = files.iter().map(|(filter, files)| match &files[..] {
-        [file] => format!("(filename <> {file} OR {filter})"),
-        _ => format!("(filename NOT IN ({}) OR {filter})", files.join(", ")),
-    });
-    Vec::from_iter(conditions).join(" AND ")
 }

@@ -6,12 +6,12 @@
 //! them.
 
 mod difference;
+mod doubt;
 mod fatal;
 mod file_note;
 mod relevance;
 mod similar;
 mod tally;
-mod totals;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -23,13 +23,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 pub use self::difference::Difference;
+pub(crate) use self::doubt::WeakDoubtCheck;
+pub use self::doubt::{Dependent, Doubt, DoubtCheck, Doubted, DoubtfulRow, FoundDoubt};
 pub use self::fatal::NoteCheck;
 pub use self::file_note::{FileNote, Hint};
 use self::relevance::NoteList;
 pub use self::relevance::ScopedNote;
-pub use self::similar::{DatasetFiles, RowsNote};
+pub use self::similar::RowsNote;
 use self::tally::{Tallies, Tally};
-pub use self::totals::{SKIPPED_SUBTOTALS, TotalLabels, TotalRows};
 
 /// What a note is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -47,9 +48,9 @@ pub enum NoteKind {
     Rejected,
     /// Files or batches are repeated, or were loaded before.
     Duplicate,
-    /// The layout of directories, a table or a sheet may not be read as intended.
+    /// Directories, a table or a sheet have an unusual layout, and the note says how it was read.
     Layout,
-    /// A delimiter, header or notation was guessed, or could be read in two ways.
+    /// A delimiter, header or notation was detected, or is in doubt.
     Dialect,
     /// A character encoding was guessed, or invalid characters were replaced.
     Encoding,
@@ -65,7 +66,7 @@ pub enum NoteKind {
     Verified,
     /// A statement ran locally although a cluster is connected.
     RanHere,
-    /// Something was not stored or enforced, as in a dry run or for a FOREIGN KEY.
+    /// Something was not stored, as in a dry run.
     NotWritten,
     /// The output cannot represent some values or metadata.
     Lost,
@@ -75,7 +76,7 @@ pub enum NoteKind {
     Trace,
     /// OVERWRITE or REPLACE_PARTITIONS replaced existing rows.
     Replaced,
-    /// A conversion may not give the intended values.
+    /// No note has this kind, because a conversion that would change a value is an error.
     Cast,
     /// A statement or option, such as `LOAD json`, was accepted and had no effect.
     NoEffect,
@@ -282,14 +283,14 @@ impl Notes {
 
     /// Describes this handle's dataset, so that hints can spare the files that they are not about.
     #[doc(hidden)]
-    pub fn describe_files(&self, files: DatasetFiles) {
-        self.shared.notes.lock().datasets.insert(self.dataset, files);
+    pub fn describe_files(&self, count: usize) {
+        self.shared.notes.lock().file_counts.insert(self.dataset, count);
     }
 
     /// The number of files of this handle's dataset, once it is described.
     #[doc(hidden)]
     pub fn file_count(&self) -> Option<usize> {
-        self.shared.notes.lock().datasets.get(&self.dataset).map(|files| files.count)
+        self.shared.notes.lock().file_counts.get(&self.dataset).copied()
     }
 
     /// Hides the notes of this handle's dataset that are only about other columns than these.
@@ -505,9 +506,8 @@ impl Notes {
     }
 
     fn collect(&self, merges: bool) -> Vec<ScopedNote> {
-        let mut tallies = self.shared.tallies.lock().clone();
-        let mut list = self.shared.notes.lock().relevant_beside(&mut tallies, merges, None);
-        list.extend(tallies.list());
+        let mut list = self.shared.notes.lock().relevant(merges, None);
+        list.extend(self.shared.tallies.lock().list());
         list
     }
 

@@ -6,8 +6,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use super::tally::Tallies;
-use super::{DatasetFiles, FileNote, Note, NoteKind, NoteTag, similar};
+use super::{FileNote, FoundDoubt, Note, NoteKind, NoteTag, similar};
 
 /// What a note is about.
 #[derive(Debug, Clone)]
@@ -59,7 +58,9 @@ impl<'a> Occurrence<'a> {
 pub(super) struct NoteList {
     entries: HashMap<FileNote, Vec<Subject>>,
     added_count: usize,
-    pub(super) datasets: HashMap<Option<u64>, DatasetFiles>,
+    /// The doubts among them, in the order in which they arose.
+    doubts: Vec<FoundDoubt>,
+    pub(super) file_counts: HashMap<Option<u64>, usize>,
     used_columns: HashMap<u64, HashSet<String>>,
     used_files: HashMap<u64, HashSet<Box<str>>>,
 }
@@ -72,6 +73,16 @@ impl NoteList {
         let mut name = note.name.take().map(Arc::from);
         if note.is_detached && name.is_none() {
             name.clone_from(&file);
+        }
+        if let Some(doubt) = &note.doubt {
+            self.doubts.push(FoundDoubt {
+                doubt: doubt.clone(),
+                message: note.message.clone(),
+                columns: note.columns.clone(),
+                dataset,
+                file: file.clone(),
+                name: name.clone(),
+            });
         }
         self.insert(note, Subject { dataset, file, name, order: self.added_count });
         self.added_count += 1;
@@ -95,13 +106,23 @@ impl NoteList {
                 self.insert(note.clone(), Subject { dataset, order, ..subject });
             }
         }
+        for found in other.doubts {
+            self.doubts.push(FoundDoubt { dataset: found.dataset.or(dataset), ..found });
+        }
         self.added_count += other.added_count;
-        self.datasets.extend(other.datasets);
+        self.file_counts.extend(other.file_counts);
+    }
+
+    /// The doubts about files that the statement reads, without the first `count` of all doubts.
+    /// Also returns the number of all doubts.
+    pub(super) fn doubts_after(&self, count: usize) -> (Vec<FoundDoubt>, usize) {
+        let later = self.doubts.iter().skip(count);
+        let used = later.filter(|found| self.uses_file(found.dataset, found.file.as_deref()));
+        (used.cloned().collect(), self.doubts.len())
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        let mut used = self.iter().filter(|(note, subject)| self.is_used(note, subject));
-        used.all(|(note, _)| note.chance_bits.is_some()) && self.relevant(true, None).is_empty()
+        !self.iter().any(|(note, subject)| self.is_used(note, subject))
     }
 
     pub(super) fn withdraw(&mut self, kind: NoteKind, dataset: Option<u64>, column: &str) {
@@ -151,16 +172,6 @@ impl NoteList {
 
     /// The notes about something that the statement may use: all, or those with a tag.
     pub(super) fn relevant(&self, merges: bool, tag: Option<&NoteTag>) -> Vec<ScopedNote> {
-        self.relevant_beside(&mut Tallies::default(), merges, tag)
-    }
-
-    /// The same. It takes the skipped totals from the tallies, if a note counts them.
-    pub(super) fn relevant_beside(
-        &self,
-        tallies: &mut Tallies,
-        merges: bool,
-        tag: Option<&NoteTag>,
-    ) -> Vec<ScopedNote> {
         let tagged = self.iter().filter(|(note, _)| tag.is_none() || note.tag.as_ref() == tag);
         let mut used = Vec::from_iter(tagged.filter(|(note, it)| self.is_used(note, it)));
         used.sort_by_key(|(_, subject)| subject.order);
@@ -187,7 +198,7 @@ impl NoteList {
             }
         }
         drop(positions);
-        similar::finish(distinct, &self.datasets, merges, tallies)
+        similar::finish(distinct, &self.file_counts, merges)
     }
 
     fn is_used(&self, note: &FileNote, subject: &Subject) -> bool {
@@ -195,8 +206,11 @@ impl NoteList {
         let uses_column = self.used_columns.get(&dataset).is_none_or(|used| {
             note.columns.is_empty() || note.columns.iter().any(|name| used.contains(name))
         });
-        let uses_file = (self.used_files.get(&dataset).zip(subject.file.as_deref()))
-            .is_none_or(|(used, file)| used.contains(file));
-        uses_column && uses_file
+        uses_column && self.uses_file(subject.dataset, subject.file.as_deref())
+    }
+
+    fn uses_file(&self, dataset: Option<u64>, file: Option<&str>) -> bool {
+        let used = dataset.and_then(|dataset| self.used_files.get(&dataset));
+        used.zip(file).is_none_or(|(used, file)| used.contains(file))
     }
 }

@@ -34,16 +34,6 @@ impl Tallies {
         self.0.is_empty()
     }
 
-    /// Removes an event that only one dataset has, and returns its count.
-    pub(super) fn take(&mut self, kind: NoteKind, event: &str, dataset: Option<u64>) -> u64 {
-        let key = (kind, event.to_string());
-        let is_own = |tally: &Tally| tally.datasets.iter().all(|it| *it == dataset || it.is_none());
-        if !self.0.get(&key).is_some_and(|files| files.values().all(is_own)) {
-            return 0;
-        }
-        self.0.remove(&key).into_iter().flatten().map(|(_, tally)| tally.count).sum()
-    }
-
     /// `name` is that of the file, or empty.
     pub(super) fn add(
         &mut self,

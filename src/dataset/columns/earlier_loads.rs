@@ -50,6 +50,11 @@ impl EarlierLoads {
         self.notation(column).is_inferred()
     }
 
+    /// Whether a load has shown that the periods of the column are decimal points.
+    pub(crate) fn has_decimal_points(&self, column: &str) -> bool {
+        self.notation(column).shows_decimal_point()
+    }
+
     /// Adapts a column whose type is given.
     ///
     /// # Errors

@@ -92,7 +92,7 @@ pub fn has_notation(spec: &ColumnSpec) -> bool {
     }
 }
 
-fn find_dataset(table: &dyn TableProvider) -> Option<&Arc<Dataset>> {
+pub(super) fn find_dataset(table: &dyn TableProvider) -> Option<&Arc<Dataset>> {
     match table.downcast_ref::<RowIdTable>() {
         Some(with_ids) => find_dataset(with_ids.table.as_ref()),
         None => table.downcast_ref::<DatasetTable>().map(DatasetTable::dataset),

@@ -7,3 +7,4 @@ pub mod field_text;
 pub mod logical_types;
 pub(crate) mod null_columns;
 pub mod stray_value;
+pub mod string_order;

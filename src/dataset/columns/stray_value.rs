@@ -18,7 +18,7 @@ use swath_common::units::quote_literal;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::csv::reject::{OnError, Reject, Rejects};
 use swath_formats::source_file::SourceFile;
-use swath_formats::{FORMATS, FileLayout, FilePart, FormatDetails, Found, ReadRequest, Wanted};
+use swath_formats::{FileLayout, FilePart, FormatDetails, Found, ReadRequest, Wanted};
 use swath_storage::object_store::shown;
 
 use crate::{Dataset, DatasetFile, provider};
@@ -124,9 +124,7 @@ impl Dataset {
         data_type: &DataType,
         more: &str,
     ) -> String {
-        let layout = self.files.iter().find_map(|file| file.layout.as_ref().ok());
-        let entry = FORMATS.iter().find(|entry| layout.is_some_and(|it| it.format == entry.0));
-        let function = entry.map_or("read_csv", |(_, function, _)| *function);
+        let function = self.read_function();
         let locations: Vec<_> = locations.iter().map(|it| quote_literal(&shown(it))).collect();
         let locations = match &locations[..] {
             [only] => only.clone(),

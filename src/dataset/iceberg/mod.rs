@@ -186,12 +186,14 @@ impl IcebergTable {
         }));
         let file_count = table.sum_listed(|manifest| manifest.file_count);
         Counts::bump(&request.notes.counts().files_total, file_count.unwrap_or(0));
-        if let Some((found, expected)) = file_count.zip(expected_count).filter(|(a, b)| a < b) {
-            let message = format!(
-                "the manifest list of {} has {found} data files, but the snapshot counts {expected}; it may be truncated",
-                table.0.state.name
+        // Writers may miscount in the summary, so the manifest list decides unless it is empty.
+        if table.0.manifests.is_empty()
+            && let Some(expected) = expected_count.filter(|count| *count > 0)
+        {
+            let reason = format!(
+                "the manifest list is empty, but the snapshot counts {expected} data files"
             );
-            request.notes.add(NoteKind::Skipped, message);
+            return Err(invalid(&table.0.state.metadata_file, reason));
         }
         Ok(table)
     }

@@ -54,6 +54,7 @@ impl Dataset {
             id,
             files,
             skipped: Vec::new(),
+            repetitions: Default::default(),
             schema: provider::table_schema(&columns, &partitions, &options),
             columns,
             partitions,

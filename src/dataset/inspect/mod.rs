@@ -6,6 +6,7 @@
 
 pub(crate) mod declared;
 pub(crate) mod file_notes;
+pub(crate) mod file_rows;
 pub mod file_selection;
 pub(crate) mod limit;
 pub mod remote_inspection;
@@ -43,7 +44,8 @@ use super::partitions::hive_partitions::{KeyTyping, Partitions};
 use super::partitions::stored_keys::take_stored_keys;
 use super::schema_merge::TypeMismatches;
 use super::snapshot::Snapshot;
-use super::snapshot::duplicates::report_duplicates;
+use super::snapshot::copies::Repetitions;
+use super::snapshot::equal_files::{Comparison, compare_files};
 use super::{
     Dataset, DatasetFile, OpenRequest, in_parallel, is_worth_caching, options_key, provider,
     schema_merge,
@@ -120,10 +122,13 @@ impl Dataset {
         if columns.is_empty() {
             return Err(no_columns_error(&readable).at(Place::file(names[0])));
         }
-        let fingerprints = match sample.compares_files {
-            true => report_duplicates(files, &layouts, &known, &partitions.values, request),
-            false => Vec::new(),
+        let Comparison { groups, fingerprints } = if sample.compares_files {
+            let compared = choose_compared(files, &layouts, &partitions, request);
+            compare_files(files, &compared, Some(&known), request.thread_count)
+        } else {
+            Comparison::default()
         };
+        let repetitions = Repetitions::new(files, &groups, snapshot.named.clone());
         // A read that was interrupted may have been taken for a finding.
         check_interruption()?;
         known.store(request.cache, &location_key, files, fingerprints);
@@ -166,6 +171,7 @@ impl Dataset {
             id: request.id,
             files,
             skipped: snapshot.skipped,
+            repetitions,
             columns,
             mismatches,
             partitions,
@@ -185,6 +191,23 @@ impl Dataset {
         }
         Ok(Some(dataset))
     }
+}
+
+/// For each file that may equal another, a number that identifies its partition.
+fn choose_compared(
+    files: &[Arc<SourceFile>],
+    layouts: &[Result<Arc<FileLayout>>],
+    partitions: &Partitions,
+    request: &OpenRequest<'_>,
+) -> Vec<Option<usize>> {
+    // A preview has no rows of the later files.
+    let count = request.hints.preview_rows.unwrap_or(usize::MAX);
+    let partition_of = |idx: usize| {
+        let is_compared = idx < count && layouts[idx].is_ok() && !files[idx].is_stream();
+        // The files of a partition share one allocation of its values.
+        is_compared.then(|| partitions.values[idx].as_ptr().addr())
+    };
+    (0..files.len()).map(partition_of).collect()
 }
 
 /// The values that did not fit their types in earlier scans.

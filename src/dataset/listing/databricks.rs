@@ -1,19 +1,13 @@
 //! The commit markers of Databricks. A job writes `_started_ID`, parts named `*-tid-ID-*`, and then
-//! `_committed_ID`, which lists the earlier parts that it replaces. Those stay until `VACUUM`.
-//!
-//! Replaced parts are skipped. Parts without a commit are read, with a warning, because a marker can
-//! also be lost when files are copied.
+//! `_committed_ID`, which lists the parts that it adds and the earlier ones that it replaces. Parts
+//! that were replaced or never committed stay until `VACUUM`.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
 
 use serde::Deserialize;
-use swath_common::notes::{NoteKind, Notes};
-use swath_common::units::format_counted;
-use swath_formats::source_file::SourceFile;
 
 use super::skip::{SkipReason, file_name};
-use super::{Listing, Skipped, StorageContext, list_all};
+use super::{Listing, StorageContext, list_all};
 use crate::{REQUESTS_MAX, in_parallel};
 
 const STARTED: &str = "_started_";
@@ -28,77 +22,106 @@ fn split_path(path: &str) -> (&str, &str) {
     path.split_at(path.len() - file_name(path).len())
 }
 
-/// The directory of a part, and the ID of the job that wrote it.
-fn job_of(file: &SourceFile) -> Option<(&str, &str)> {
-    let (parent, name) = split_path(&file.name);
-    Some((parent, name.split_once("-tid-")?.1.split_once('-')?.0))
+/// One job in one directory.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Job<'a> {
+    directory: &'a str,
+    id: &'a str,
 }
 
+/// What the paths of a part have in common if its task ran several times.
+#[derive(PartialEq, Eq, Hash)]
+struct Part<'a> {
+    job: Job<'a>,
+    prefix: &'a str,
+    suffix: &'a str,
+}
+
+fn parse_marker<'a>(path: &'a str, kind: &str) -> Option<Job<'a>> {
+    let (directory, name) = split_path(path);
+    Some(Job { directory, id: name.strip_prefix(kind)? })
+}
+
+fn parse_part(path: &str) -> Option<Part<'_>> {
+    let (directory, name) = split_path(path);
+    let (prefix, rest) = name.split_once("-tid-")?;
+    let (id, _) = rest.split_once('-')?;
+    let (_, suffix) = rest.rsplit_once('-')?;
+    Some(Part { job: Job { directory, id }, prefix, suffix })
+}
+
+/// The names of parts.
 #[derive(Deserialize)]
 struct Commit {
+    #[serde(default)]
+    added: Vec<String>,
     removed: Vec<String>,
 }
 
-/// The paths of the parts that a marker replaces. `None` if it cannot be read.
-fn read_removed(marker: &str, storage: &StorageContext) -> Option<Vec<String>> {
-    let file = list_all(&[marker.to_string()], storage).ok()?.files.pop()?;
-    let commit: Commit =
-        serde_json::from_reader(std::io::BufReader::new(file.read_all().ok()?)).ok()?;
-    let (parent, _) = split_path(marker);
-    Some(commit.removed.iter().map(|name| format!("{parent}{name}")).collect())
+/// `None` if the marker cannot be read.
+fn read_commit(Job { directory, id }: Job<'_>, storage: &StorageContext) -> Option<Commit> {
+    let file = list_all(&[format!("{directory}{COMMITTED}{id}")], storage).ok()?.files.pop()?;
+    serde_json::from_reader(std::io::BufReader::new(file.read_all().ok()?)).ok()
 }
 
-impl Listing {
-    /// Skips the parts that a later job has replaced.
-    pub(crate) fn skip_replaced_parts(&mut self, storage: &StorageContext) {
-        let markers = self.skipped.iter().filter_map(|entry| {
-            let (parent, name) = split_path(&entry.name);
-            Some((&entry.name, parent, name.strip_prefix(COMMITTED)?))
-        });
-        let mut markers = Vec::from_iter(markers);
-        if markers.is_empty() {
-            return;
-        }
-        let mut jobs = HashMap::<&str, HashSet<&str>>::new();
-        for (parent, id) in self.files.iter().filter_map(|file| job_of(file)) {
-            jobs.entry(parent).or_default().insert(id);
-        }
-        // A job does not replace its own parts, so most markers need no request.
-        markers.retain(|(_, parent, id)| {
-            jobs.get(parent).is_some_and(|ids| ids.iter().any(|it| it != id))
-        });
-        let removed =
-            in_parallel(markers.len(), REQUESTS_MAX, |idx| read_removed(markers[idx].0, storage));
-        let removed: HashSet<String> = removed.into_iter().flatten().flatten().flatten().collect();
-        let is_removed = |file: &mut Arc<SourceFile>| removed.contains(&file.name);
-        for file in self.files.extract_if(.., is_removed) {
-            self.skipped.push(Skipped { reason: SkipReason::Replaced, name: file.name.clone() });
-        }
-        self.skipped.sort();
+/// The paths of the listed parts that the markers exclude.
+pub(super) fn find_excluded_parts(
+    listing: &Listing,
+    storage: &StorageContext,
+) -> HashMap<String, SkipReason> {
+    let started = find_jobs(listing, STARTED);
+    let committed = find_jobs(listing, COMMITTED);
+    let mut excluded = HashMap::<String, SkipReason>::new();
+    if started.is_empty() && committed.is_empty() {
+        return excluded;
     }
+    let mut attempts = HashMap::<Part<'_>, Vec<&str>>::new();
+    for file in &listing.files {
+        if let Some(part) = parse_part(&file.name) {
+            attempts.entry(part).or_default().push(&file.name);
+        }
+    }
+    let jobs = choose_markers(&committed, &attempts);
+    let commits = in_parallel(jobs.len(), REQUESTS_MAX, |idx| read_commit(jobs[idx], storage));
+    let mut added = HashSet::<String>::new();
+    for (job, commit) in jobs.iter().zip(commits) {
+        let Some(commit) = commit.flatten() else { continue };
+        let to_path = |name: &String| format!("{}{name}", job.directory);
+        added.extend(commit.added.iter().map(to_path));
+        excluded.extend(commit.removed.iter().map(|name| (to_path(name), SkipReason::Replaced)));
+    }
+    for (part, paths) in &attempts {
+        let is_unfinished = started.contains(&part.job) && !committed.contains(&part.job);
+        let has_committed_attempt = paths.iter().any(|path| added.contains(*path));
+        if is_unfinished || has_committed_attempt {
+            let failed = paths.iter().filter(|path| !added.contains(**path));
+            excluded.extend(failed.map(|path| (path.to_string(), SkipReason::Uncommitted)));
+        }
+    }
+    excluded
+}
 
-    /// Warns about the listed files whose write has not been committed.
-    pub(crate) fn report_uncommitted(&self, notes: &Notes) {
-        let writes = |marker: &'static str| -> HashSet<_> {
-            let paths = self.skipped.iter().map(|entry| split_path(&entry.name));
-            paths.filter_map(|(parent, name)| Some((parent, name.strip_prefix(marker)?))).collect()
-        };
-        let unfinished = &writes(STARTED) - &writes(COMMITTED);
-        if unfinished.is_empty() {
-            return;
+fn find_jobs<'a>(listing: &'a Listing, kind: &str) -> HashSet<Job<'a>> {
+    listing.skipped.iter().filter_map(|entry| parse_marker(&entry.name, kind)).collect()
+}
+
+/// The committed jobs that may exclude a listed part. Most markers need no request, because a job
+/// does not replace its own parts.
+fn choose_markers<'a>(
+    committed: &HashSet<Job<'a>>,
+    attempts: &HashMap<Part<'a>, Vec<&'a str>>,
+) -> Vec<Job<'a>> {
+    let mut ids = HashMap::<&str, HashSet<&str>>::new();
+    let mut retried = HashSet::new();
+    for (part, paths) in attempts {
+        ids.entry(part.job.directory).or_default().insert(part.job.id);
+        if paths.len() > 1 {
+            retried.insert(part.job);
         }
-        let mut parts = self.files.iter().filter_map(|file| {
-            let (parent, id) = job_of(file)?;
-            unfinished.contains(&(parent, id)).then_some((&file.name, id))
-        });
-        let Some((first, id)) = parts.next() else { return };
-        let more = match parts.count() as u64 {
-            0 => String::new(),
-            count => format!(", like {}", format_counted(count, "other file")),
-        };
-        let message = format!(
-            "{first} is read although its write was not committed ({STARTED}{id} has no {COMMITTED}{id}){more}; if that Databricks job failed, delete its files"
-        );
-        notes.add(NoteKind::Layout, message);
     }
+    let may_exclude = |job: &Job<'a>| {
+        retried.contains(job)
+            || ids.get(job.directory).is_some_and(|ids| ids.iter().any(|id| *id != job.id))
+    };
+    committed.iter().copied().filter(may_exclude).collect()
 }

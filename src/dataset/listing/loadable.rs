@@ -16,7 +16,7 @@ use swath_storage::object_store::is_url;
 use swath_storage::sandbox::resolve_links;
 use swath_storage::table_format::TableFormat;
 
-use super::file_entry::{EntryBuilder, find_partition};
+use super::file_entry::{EntryBuilder, find_partition, strip_extensions};
 use super::pattern::has_glob;
 use super::{SkipReason, StorageContext, list, resolve};
 use crate::options::ReadOptions;
@@ -33,6 +33,18 @@ pub struct LoadableFile {
     pub entry: FileEntry,
     /// Finds the keys that are part of its fingerprint.
     pub path_keys: PathKeys,
+}
+
+impl LoadableFile {
+    /// Whether its path is that of an entry of its source with more directories in front, as
+    /// `done/a.csv` is for `a.csv`.
+    pub fn is_filed_from(&self, recorded: &FileEntry) -> bool {
+        let path = strip_extensions(&self.file.name);
+        let mut places = path.match_indices('/').map(|(at, _)| hash(&path[at + 1..]) as u32);
+        self.entry.source == recorded.source
+            && self.entry.place != recorded.place
+            && places.any(|place| place == recorded.place)
+    }
 }
 
 /// Lists the files in path order. There may be none. The load writes to the directories `target`
@@ -84,8 +96,9 @@ pub fn list_loadable(
         if let Some(format) = options.format.format {
             listing.skip_other_formats(format, location);
         }
-        listing.skip_replaced_parts(storage);
-        listing.report_uncommitted(notes);
+        if !options.ignore_table_log {
+            listing.follow_commit_records(storage);
+        }
         listing.skipped.retain(|entry| entry.reason != SkipReason::NotData);
         Snapshot::report_skipped(&listing.skipped, notes);
         listing.notes.iter().for_each(|note| notes.add_file_note(note));

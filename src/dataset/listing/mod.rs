@@ -11,6 +11,7 @@
 
 mod archive;
 mod braces;
+mod commit_records;
 mod databricks;
 mod deferral;
 mod directory;
@@ -26,6 +27,7 @@ mod repeatable;
 mod seen;
 mod select;
 mod skip;
+mod spark_log;
 mod suggest;
 mod tables;
 mod traces;
@@ -66,6 +68,7 @@ use self::repeatable::Patterns;
 pub(super) use self::repeatable::{FirstListings, changed};
 pub(super) use self::seen::SeenFiles;
 pub(crate) use self::skip::SkipReason;
+use self::skip::file_name;
 pub use self::skip::{is_hidden, is_table_file};
 use self::suggest::no_match_error;
 pub use self::suggest::with_nearest;
@@ -120,6 +123,8 @@ pub struct Listing {
     pub files: Vec<Arc<SourceFile>>,
     /// The skipped entries, by reason and then by name.
     pub(crate) skipped: Vec<Skipped>,
+    /// The names of the files that a location names, rather than a directory or a glob.
+    pub(crate) named: HashSet<String>,
     /// Findings about whole directories and archives.
     pub(crate) notes: BTreeSet<FileNote>,
     /// Archives of the current location that are not yet expanded.
@@ -128,6 +133,8 @@ pub struct Listing {
     undecided: Vec<(Arc<SourceFile>, SkipReason)>,
     /// The tables that the walk met, each with the prefix of the names of its files.
     tables: BTreeSet<(String, TableFormat)>,
+    /// The prefixes of the directories that have the log of a Spark streaming job.
+    streaming_roots: BTreeSet<String>,
     /// The paths whose parents the walk did not see: where it started, and symbolic links.
     starts: BTreeSet<String>,
     /// Placeholders for the directories that were not listed.
@@ -180,6 +187,7 @@ impl Listing {
         self.archives.extend(fork.archives);
         self.undecided.extend(fork.undecided);
         self.tables.extend(fork.tables);
+        self.streaming_roots.extend(fork.streaming_roots);
         self.starts.extend(fork.starts);
         self.directories.inodes.extend(fork.directories.inodes);
         self.directories.journals.extend(fork.directories.journals);
@@ -191,8 +199,10 @@ impl Listing {
             files: self.files.clone(),
             unlisted: self.unlisted.clone(),
             skipped: self.skipped.clone(),
+            named: self.named.clone(),
             notes: self.notes.clone(),
             tables: self.tables.clone(),
+            streaming_roots: self.streaming_roots.clone(),
             starts: self.starts.clone(),
             remote: self.remote.clone(),
             sandbox: self.sandbox.clone(),
@@ -429,7 +439,14 @@ fn list_once(locations: &[String], storage: &StorageContext, listing: &mut Listi
                     || (listing.files.len() - start) * count > INSPECTED_FILES_MAX * idx;
                 listing.alternative =
                     Alternative { count, has_sample: is_large && idx + 1 < count };
+                let file_count = listing.files.len();
                 walk_pattern(pattern, storage, listing)?;
+                if let [file] = &listing.files[file_count..]
+                    && (file_name(&file.name) == file_name(pattern)
+                        || object_store::is_web(pattern))
+                {
+                    listing.named.insert(file.name.clone());
+                }
             }
             listing.resolve_pending(start)?;
         }
@@ -524,6 +541,17 @@ mod tests {
         assert_eq!(names(root, "c[[]1].csv"), ["c[1].csv"]);
         assert_eq!(names(root, r"a\b\*.csv") == ["a/b/2.csv"], cfg!(windows));
         assert!(names(root, "a/3.csv")[0].contains("did you mean '/a/1.csv'?"));
+    }
+
+    #[test]
+    fn a_glob_ignores_the_case_of_extensions_only() {
+        let dir = tree(&[("FEB.CSV", "x"), ("MAR.CSV.GZ", "x"), ("jan.csv", "x"), ("éé", "x")]);
+        let root = dir.path();
+        assert_eq!(names(root, "*.csv"), ["FEB.CSV", "jan.csv"]);
+        assert_eq!(names(root, "*.{csv,CSV}"), ["FEB.CSV", "jan.csv"]);
+        assert_eq!(names(root, "*.csv.gz"), ["MAR.CSV.GZ"]);
+        assert_eq!(names(root, "[fj]*.csv"), ["jan.csv"]);
+        assert_eq!(names(root, "*.gz"), ["MAR.CSV.GZ"]);
     }
 
     #[test]

@@ -38,18 +38,20 @@ pub(super) struct Glob {
 }
 
 impl Glob {
+    /// The case of the extensions is ignored, so `*.csv.gz` matches `A.CSV.GZ`.
     pub(super) fn matches(&self, name: &str) -> bool {
         // A file may really be called `a[1].csv`.
-        self.matcher.is_match(name) || name == self.text
+        self.matcher.is_match(name) || name == self.text || self.matches_other_case(name)
     }
 
-    /// Whether a name would match if its extension were in another case, as `A.CSV` with `*.csv`.
-    pub(super) fn matches_other_case(&self, name: &str) -> bool {
-        let extensions = (name.rsplit_once('.'), self.text.rsplit_once('.'));
-        let (Some((stem, extension)), Some((_, wanted))) = extensions else { return false };
-        extension != wanted
-            && extension.eq_ignore_ascii_case(wanted)
-            && self.matches(&format!("{stem}.{wanted}"))
+    fn matches_other_case(&self, name: &str) -> bool {
+        let literal = self.text.rsplit(['*', '?', ']']).next().unwrap_or_default();
+        let Some(wanted) = literal.find('.').map(|start| &literal[start..]) else { return false };
+        let stem_len = name.len().saturating_sub(wanted.len());
+        let Some((stem, extensions)) = name.split_at_checked(stem_len) else { return false };
+        extensions != wanted
+            && extensions.eq_ignore_ascii_case(wanted)
+            && self.matcher.is_match(format!("{stem}{wanted}"))
     }
 
     /// Whether a matching name is skipped. `_*.csv` asks for hidden names, but `*.csv` does not.
@@ -143,9 +145,6 @@ fn advance<'a>(before: Match<'a>, name: &str, is_file: bool, matches: &mut Vec<M
         [Step::Glob(glob), rest @ ..] if glob.matches(name) => {
             let is_skipped = glob.skips(name, || !is_file);
             (rest, Named::ByGlob(&glob.text), if is_skipped { hidden } else { before.skip })
-        }
-        [Step::Glob(glob)] if is_file && glob.matches_other_case(name) => {
-            (&[], Named::ByGlob(&glob.text), hidden.or(Some(SkipReason::OtherCase)))
         }
         _ => return,
     };

@@ -258,6 +258,6 @@ fn is_auxiliary(name: &str) -> bool {
 }
 
 fn is_table_log(name: &str) -> bool {
-    name == super::tables::STREAMING_LOG
+    name == super::spark_log::STREAMING_LOG
         || TableFormat::ALL.iter().any(|format| format.log_directory() == name)
 }

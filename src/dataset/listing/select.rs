@@ -94,9 +94,7 @@ impl Listing {
         if self.keeps_all {
             let is_recursive = matches!(steps.last(), None | Some(Step::AnyDepth));
             let is_match = matches.iter().any(|found| {
-                found.rest.is_empty()
-                    && found.skip != Some(SkipReason::OtherCase)
-                    && (is_recursive || found.named != Named::ByDirectory)
+                found.rest.is_empty() && (is_recursive || found.named != Named::ByDirectory)
             });
             return if is_match { self.add(file) } else { Ok(()) };
         }

@@ -29,8 +29,6 @@ pub enum SkipReason {
     Empty,
     /// A name such as `_old.csv`, or a file in a directory such as `_temporary`.
     Hidden,
-    /// A name that a glob matches except for the case of its extension.
-    OtherCase,
     /// A file that is still being written or downloaded.
     Unfinished,
     /// A copy that an editor or a person left behind.
@@ -41,6 +39,8 @@ pub enum SkipReason {
     Database,
     /// A part that a later Databricks job has replaced.
     Replaced,
+    /// A part that its Databricks or Spark job did not commit.
+    Uncommitted,
     /// A workbook, a JSON file or a member of an archive that the table function cannot read.
     OtherFormat,
     /// A log file.
@@ -67,12 +67,12 @@ impl SkipReason {
             SkipReason::SpecialFile => "pipe or device",
             SkipReason::Empty => "empty",
             SkipReason::Hidden => "hidden or temporary path",
-            SkipReason::OtherCase => "extension differs from the pattern in case",
             SkipReason::Unfinished => "unfinished or temporary file",
             SkipReason::Backup => "backup copy",
             SkipReason::UnsupportedFormat => "unsupported format",
             SkipReason::Database => "database beside other files",
             SkipReason::Replaced => "replaced by a later Databricks job",
+            SkipReason::Uncommitted => "not committed by the job that wrote it",
             SkipReason::OtherFormat => "not the format that the function reads",
             SkipReason::Log => "log file",
             SkipReason::SideFile => "manifest or metadata",
@@ -84,8 +84,8 @@ impl SkipReason {
 
     /// Whether a file that was skipped for this reason can be read by naming it.
     pub(crate) fn is_overridden_by_name(self) -> bool {
-        use SkipReason::{Backup, Hidden, Log, OtherCase, SideFile};
-        matches!(self, Hidden | OtherCase | Backup | Log | SideFile)
+        use SkipReason::{Backup, Hidden, Log, SideFile, Uncommitted};
+        matches!(self, Hidden | Backup | Log | SideFile | Uncommitted)
     }
 }
 

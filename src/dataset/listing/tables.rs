@@ -10,7 +10,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use swath_common::error::Result;
-use swath_common::notes::{FileNote, NoteKind};
 use swath_common::platform::paths::path_text;
 use swath_formats::InputFormat;
 use swath_formats::source_file::SourceFile;
@@ -19,10 +18,8 @@ use swath_storage::table_format::{LocalSearch, Table, TableFormat};
 
 use super::directory::Entry;
 use super::skip::extension;
+use super::spark_log::STREAMING_LOG;
 use super::{Listing, StorageContext};
-
-/// The log of a Spark streaming job. Only a failed batch leaves files that it does not list.
-pub(super) const STREAMING_LOG: &str = "_spark_metadata";
 
 /// Records a local directory if it is the root of a table. Its `names`, if known, save the lookups.
 pub(super) fn detect_in_directory(at: &Path, names: Option<&[Entry]>, listing: &mut Listing) {
@@ -30,7 +27,7 @@ pub(super) fn detect_in_directory(at: &Path, names: Option<&[Entry]>, listing: &
         |wanted: &str| names.is_some_and(|names| names.iter().any(|entry| entry.name == wanted));
     let root = || path_text(&at.join(""));
     if has(STREAMING_LOG) {
-        report_streaming_log(&root(), listing);
+        listing.streaming_roots.insert(root());
     }
     if (names.is_none() || TableFormat::ALL.iter().any(|format| has(format.log_directory())))
         && let Some(format) = TableFormat::from_root(at, &listing.sandbox)
@@ -45,13 +42,8 @@ pub(super) fn detect_in_path(name: &str, path: &str, listing: &mut Listing) {
     if let Some((root, format)) = TableFormat::from_log_file(path) {
         listing.tables.insert((format!("{base}{root}"), format));
     } else if let Some((root, _)) = path.split_once(STREAMING_LOG) {
-        report_streaming_log(&format!("{base}{root}"), listing);
+        listing.streaming_roots.insert(format!("{base}{root}"));
     }
-}
-
-fn report_streaming_log(root: &str, listing: &mut Listing) {
-    let message = format!("{root}{STREAMING_LOG} is ignored: uncommitted files are read too");
-    listing.notes.insert(FileNote::new(NoteKind::Layout, message));
 }
 
 impl Listing {
@@ -119,7 +111,7 @@ impl Listing {
     }
 
     /// The files whose names start with a prefix.
-    fn files_from(&self, prefix: &str) -> &[Arc<SourceFile>] {
+    pub(super) fn files_from(&self, prefix: &str) -> &[Arc<SourceFile>] {
         let rest = &self.files[self.files.partition_point(|file| file.name.as_str() < prefix)..];
         &rest[..rest.partition_point(|file| file.name.starts_with(prefix))]
     }

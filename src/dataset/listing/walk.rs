@@ -221,9 +221,7 @@ fn follow_glob(
     for entry in entries {
         let (name, next) = (&entry.name, || at.join(&entry.name));
         if !glob.matches(name) {
-            if rest.is_empty() && !is_hidden(name) && glob.matches_other_case(name) {
-                listing.skip(path_text(&next()), SkipReason::OtherCase);
-            } else if is_commit_marker(name) {
+            if is_commit_marker(name) {
                 listing.skip(path_text(&next()), SkipReason::NotData);
             }
         } else if !listing.keeps_all && glob.skips(name, || entry.is_dir()) {

@@ -16,7 +16,8 @@ use swath_common::sql_type::sql_type_name;
 use swath_common::units::quote_literal;
 use swath_common::values::display::Values;
 use swath_common::values::parse::{DateOrder, LeadingZeros, has_leading_zero};
-use swath_output::{is_code, is_null_partition_word, key_and_value, null_word_key};
+use swath_formats::text::type_inference::StringOrder;
+use swath_output::{is_code, is_code_of_key, is_null_partition_word, key_and_value, null_word_key};
 
 use super::partition_types::{self, OtherDates, TypedKey};
 use super::path_keys::PathKeys;
@@ -36,6 +37,8 @@ pub struct Partitions {
     /// The keys that the files record as VARCHAR although their values look like integers or dates,
     /// each with that type. An operation that rejects strings can have it.
     pub alternatives: Vec<Field>,
+    /// The VARCHAR keys whose strings are numbers or dates.
+    pub string_orders: Vec<(String, StringOrder)>,
     /// Finds the keys of a path, as they are written.
     pub path_keys: PathKeys,
 }
@@ -101,6 +104,8 @@ impl Partitions {
             let (key, note) = type_key(&name, &distinct, (paths, &self.path_keys), typing)?;
             let Some(key) = key else {
                 note.iter().for_each(|note| notes.add_file_note(note));
+                let order = find_string_order(&name, &distinct, typing);
+                self.string_orders.extend(order.map(|order| (name, order)));
                 continue;
             };
             let data_type = key.values.data_type().clone();
@@ -132,6 +137,19 @@ impl Partitions {
     }
 }
 
+/// What the strings of a key are, unless an option or the files declare it as VARCHAR.
+fn find_string_order(name: &str, values: &[&str], typing: &KeyTyping<'_>) -> Option<StringOrder> {
+    let options = typing.options;
+    let csv = &options.format.csv;
+    if csv.all_varchar
+        || options.string_partitions
+        || options.types.contains_key(&name.to_lowercase())
+    {
+        return None;
+    }
+    partition_types::string_order(values, &csv.notation).filter(|_| !(typing.was_varchar)(name))
+}
+
 /// Converts the distinct values of a key; `None` if it stays VARCHAR. Also returns the note on an
 /// inferred type.
 fn type_key(
@@ -151,19 +169,26 @@ fn type_key(
         }
         Some(data_type) => {
             let invalid = |value| invalid_value(name, value, data_type, paths, path_keys);
-            if data_type.is_numeric() && options.leading_zeros(name) != LeadingZeros::Accept {
-                let code = values.iter().find(|it| is_code(it) && has_leading_zero(it.as_bytes()));
-                if let Some(code) = code {
-                    return Err(invalid(code));
-                }
-                note = partition_types::describe_lost_zero(name, values);
+            let zeros = options.leading_zeros(name);
+            let loses_zero = |value: &&&str| {
+                has_leading_zero(value.as_bytes())
+                    && match zeros {
+                        LeadingZeros::Accept => false,
+                        LeadingZeros::TwoDigits => is_code(value),
+                        LeadingZeros::Reject => is_code_of_key(name, value),
+                    }
+            };
+            if data_type.is_numeric()
+                && let Some(code) = values.iter().find(loses_zero)
+            {
+                return Err(invalid(code));
             }
             Some(partition_types::declared(values, data_type, &csv.notation).map_err(invalid)?)
         }
         None if csv.all_varchar || options.string_partitions => None,
         None if has_null_string(name, values, paths, typing) => None,
         None => {
-            let key = partition_types::infer(values);
+            let key = partition_types::infer_named(name, values);
             if key.is_none()
                 && let Some(dates) = partition_types::infer_other_dates(values, &csv.notation)
             {
@@ -196,9 +221,8 @@ fn choose_other_dates(
         }
         OtherDates::Ambiguous(options) => options.join(" or "),
     };
-    let message = format!(
-        "partition key `{name}` is read as VARCHAR, so its dates are not in the order of time; to read them as dates: {cure}"
-    );
+    let message =
+        format!("partition key `{name}` is read as VARCHAR; to read its values as dates: {cure}");
     let note = FileNote::tagged(NoteKind::DateOrder, NoteTag::ReadAsString, message);
     (None, Some(note.about([name])))
 }
@@ -354,11 +378,14 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_zero_is_reported_unless_the_key_is_part_of_a_date() {
-        let keys = [("fips", 1), ("admin", 1), ("h", 0), ("orderMonth", 0), ("utc-hour", 0)];
-        for (key, note_count) in keys {
-            check(&[&format!("{key}=06/a")], &format!("{key} BIGINT*: 6; {note_count}"));
+    fn a_zero_is_kept_unless_the_key_is_part_of_a_date() {
+        for key in ["fips", "admin"] {
+            check(&[&format!("{key}=06/a")], &format!("{key} VARCHAR: 06; 0"));
         }
+        for key in ["h", "orderMonth", "utc-hour"] {
+            check(&[&format!("{key}=06/a")], &format!("{key} BIGINT*: 6; 0"));
+        }
+        check(&["k=06/a", "k=36/a", "k=NULL/a"], "k VARCHAR: 06, 36, NULL; 0");
         check(&["k=0/a", "k=10/a"], "k BIGINT: 0, 10; 0");
     }
 

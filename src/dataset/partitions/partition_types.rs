@@ -2,7 +2,8 @@
 //!
 //! A directory name is written by a program and identifies its partition, so only plain notations
 //! are converted: `NA`, `t` and `1,5` stay strings, as do the versions `1.9` and `1.10`. Unlike in
-//! a CSV file, `01` is a number, because months, days and hours are padded that way.
+//! a CSV file, `month=01` is a number, because parts of dates are padded that way. `state=06` is a
+//! string.
 //!
 //! `key=NULL` is a missing value unless the key has strings, whether its type is inferred or
 //! declared.
@@ -16,19 +17,10 @@ use datafusion::arrow::array::{
 use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 use swath_common::notes::{FileNote, NoteKind, NoteTag};
-use swath_common::units::quote_literal;
-use swath_common::values::parse::{
-    DateOrder, Notation, has_leading_zero, parse_date, parse_integer,
-};
+use swath_common::values::parse::{DateOrder, Notation, parse_date, parse_integer};
 use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use swath_formats::text::type_inference::Evidence;
-use swath_output::{is_code, is_null_partition_word};
-
-const DATE_PARTS: [&str; 10] =
-    ["quarter", "month", "week", "day", "hour", "minute", "mm", "dd", "hh", "hr"];
-/// Further names of date parts. They spare a key the note on its zeros, but never decide its type.
-const OTHER_DATE_PARTS: &str = "d date dom dow dt dy h m mi min mn mnth mo mon mth q qtr sec \
-    second ss w wk ww y year yr yy dia giorno heure hora jour mes mese mois monat stunde woche";
+use swath_formats::text::type_inference::{Evidence, Ordering, StringOrder};
+use swath_output::{DATE_PARTS, is_code, is_code_of_key, is_null_partition_word};
 
 /// The distinct values of a key, in its type.
 pub(crate) struct TypedKey {
@@ -59,8 +51,22 @@ impl TypedKey {
     }
 }
 
-/// Infers the type of a key from its distinct values; `None` if they are strings.
-pub(crate) fn infer(values: &[&str]) -> Option<TypedKey> {
+/// Infers the type of a key from its name and its distinct values; `None` if they are strings, and
+/// none is missing.
+pub(crate) fn infer_named(name: &str, values: &[&str]) -> Option<TypedKey> {
+    if values.iter().any(|value| is_short_code(name, value)) {
+        return strings_with_nulls(values);
+    }
+    infer(values)
+}
+
+/// Whether a value is an identifier only because of the name of its key.
+fn is_short_code(name: &str, value: &str) -> bool {
+    is_code_of_key(name, value) && !is_code(value)
+}
+
+/// The type that the values allow under any name; `None` if they are strings.
+fn infer(values: &[&str]) -> Option<TypedKey> {
     let present = without_null_words(values);
     if present.is_empty() && !values.is_empty() {
         // The rows must stay NULL when all other partitions are deleted.
@@ -143,6 +149,14 @@ pub(crate) fn infer_other_dates(values: &[&str], notation: &Notation) -> Option<
     Some(OtherDates::Read(key, decision.order))
 }
 
+/// What the values of a VARCHAR key are, if they must not be ordered as strings. They are never
+/// ordered by value, because `1.10` may be a version, and filters on keys also prune the listing.
+pub(crate) fn string_order(values: &[&str], notation: &Notation) -> Option<StringOrder> {
+    let order = gather_evidence(&without_null_words(values), notation).string_order()?;
+    let is_wrong = order.ordering != Ordering::EitherWay;
+    is_wrong.then_some(StringOrder { ordering: Ordering::Unknown, ..order })
+}
+
 fn gather_evidence(values: &[&str], notation: &Notation) -> Evidence {
     let mut evidence = Evidence::default();
     values.iter().for_each(|value| evidence.observe(value, notation));
@@ -150,7 +164,10 @@ fn gather_evidence(values: &[&str], notation: &Notation) -> Evidence {
 }
 
 /// The type of a key that has only this string; `None` for VARCHAR.
-pub fn infer_key_type(value: &str) -> Option<DataType> {
+pub fn infer_key_type(name: &str, value: &str) -> Option<DataType> {
+    if is_short_code(name, value) {
+        return None;
+    }
     Some(infer_present(&[value])?.values.data_type().clone())
 }
 
@@ -205,9 +222,7 @@ pub(crate) fn describe(name: &str, values: &[&str], key: Option<&TypedKey>) -> O
         }
         Some(DataType::Int64) => {
             let mut unpadded = values.iter().filter_map(|value| value.strip_prefix('0'));
-            let Some(short) = unpadded.find(|short| values.contains(short)) else {
-                return describe_lost_zero(name, values);
-            };
+            let short = unpadded.find(|short| values.contains(short))?;
             let message = format!(
                 "partitions {name}=0{short} and {name}={short} are read as the same number"
             );
@@ -226,24 +241,6 @@ pub(crate) fn describe(name: &str, values: &[&str], key: Option<&TypedKey>) -> O
         Some(_) => return None,
     };
     Some(note.about([name]))
-}
-
-/// The note for a key such as `state=06` that is read as a number, unless it names a date part.
-pub(crate) fn describe_lost_zero(name: &str, values: &[&str]) -> Option<FileNote> {
-    let is_date_part = |word: &str| {
-        let mut long = DATE_PARTS.into_iter().filter(|part| part.len() > "mm".len());
-        long.any(|part| word.starts_with(part) || word.ends_with(part))
-            || DATE_PARTS.into_iter().chain(OTHER_DATE_PARTS.split(' ')).any(|part| part == word)
-    };
-    if name.to_lowercase().split(|c: char| !c.is_alphabetic()).any(is_date_part) {
-        return None;
-    }
-    let code = values.iter().find(|value| has_leading_zero(value.as_bytes()))?;
-    let message = format!(
-        "partition {name}={code} is read as a number, without its leading zero; to keep it: hive_types => {{{}: 'VARCHAR'}}",
-        quote_literal(name)
-    );
-    Some(FileNote::new(NoteKind::Rounded, message).about([name]))
 }
 
 /// The first of the few values that keep a key from having a type.

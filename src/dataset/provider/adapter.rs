@@ -76,7 +76,7 @@ impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
 fn conversion(stored: &FieldRef, wanted: &FieldRef) -> Option<Arc<ScalarUDF>> {
     let (from, to) = (stored.data_type(), wanted.data_type());
     let checks_utf8 = to.is_string() && matches!(from, DataType::Binary | DataType::BinaryView);
-    if !raw_types::has_raw_values(stored) {
+    if !raw_types::needs_decoding(stored) {
         if uuid::is_read_as_text(from, to) {
             return Some(uuid::as_text());
         }

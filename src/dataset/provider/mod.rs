@@ -202,6 +202,14 @@ impl DatasetTable {
         depends_only_on(filter, |name| constants.iter().any(|field| field.name() == name))
     }
 
+    /// Whether a filter may keep other rows of a copy than of its original.
+    fn chooses_rows_by_filename(&self, filter: &Expr) -> bool {
+        let options = &self.dataset.options;
+        options.filename
+            && filter.column_refs().iter().any(|it| it.name == options.filename_column())
+            && !self.decides_by_path(filter)
+    }
+
     /// The files for which the filters on partition columns hold.
     fn prune_partitions(&self, state: &dyn Session, filters: &[Expr]) -> Result<Vec<&DatasetFile>> {
         let files: Vec<&DatasetFile> = self.dataset.files.iter().collect();
@@ -398,7 +406,10 @@ impl DatasetTable {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let files = self.prune_partitions(state, filters)?;
+        let mut files = self.prune_partitions(state, filters)?;
+        if !filters.iter().any(|filter| self.chooses_rows_by_filename(filter)) {
+            self.dataset.skip_copies(&mut files);
+        }
         let files = self.required_files(state, files, filters, limit)?;
         self.dataset.notes.use_files(files.iter().map(|file| file.source.name.as_str()));
         let counts = self.dataset.notes.counts();
@@ -410,6 +421,7 @@ impl DatasetTable {
         let all: Vec<usize> = (0..self.dataset.schema.fields().len()).collect();
         let projection = projection.unwrap_or(&all);
         let files = self.without_unreadable(files)?;
+        self.dataset.report_doubled_rows(&files);
         let files = self.check_type_drift(state, files, projection, filters)?;
         self.dataset.report_stored_keys(&files, |key| {
             projection.iter().any(|idx| self.dataset.schema.field(*idx).name() == key)

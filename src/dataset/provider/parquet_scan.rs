@@ -55,16 +55,11 @@ impl DatasetTable {
         task_count: usize,
         pruner: Option<&FilePruner>,
     ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
-        let mut has_legacy_calendar = false;
         for (file, layout) in with_distinct_layouts(files.iter().copied()) {
             let columns = projection.iter().filter_map(|idx| self.dataset.columns.get(*idx));
             check_supported(layout, &file.source.name, columns)?;
-            has_legacy_calendar |= layout.parquet().is_some_and(|it| it.has_legacy_calendar());
         }
         let files = limit.map_or(Ok(files), |limit| files_for_limit(files, limit))?;
-        if has_legacy_calendar {
-            self.report_legacy_dates(files, projection)?;
-        }
         if self.has_derived_columns(files, projection) {
             return self.derived_scan(state, files, projection, limit, task_count).map(Some);
         }
@@ -128,15 +123,6 @@ impl DatasetTable {
             }
         };
         canonicalize_nan(scan).map(Some)
-    }
-
-    fn report_legacy_dates(&self, files: &[&DatasetFile], projection: &[usize]) -> Result<()> {
-        let columns = projection.iter().filter_map(|idx| self.dataset.columns.get(*idx));
-        let names = columns.filter(|it| !it.data_type.is_numeric()).map(|it| it.name.clone());
-        let (names, notes) = (Vec::from_iter(names), &self.dataset.notes);
-        self.dataset
-            .read_each(files, |it| it.footer(&names).map(|it| it.report_legacy_dates(notes)))?;
-        Ok(())
     }
 
     /// The columns of the files that a scan refers to, in ascending order.

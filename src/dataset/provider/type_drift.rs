@@ -5,19 +5,25 @@ use std::collections::HashMap;
 use std::slice::from_ref;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::arrow::array::{ArrayRef, AsArray, make_array};
+use datafusion::arrow::datatypes::{DataType, Field, Float64Type};
 use datafusion::catalog::Session;
 use datafusion::common::stats::Precision;
 use datafusion::error::Result;
 use datafusion::logical_expr::Expr;
 use datafusion::scalar::ScalarValue;
-use swath_common::notes::{FileNote, NoteKind};
+use swath_common::error::Suits;
+use swath_common::notes::{Doubt, Doubted, FileNote, NoteKind};
+use swath_common::sql_type::sql_type_name;
+use swath_common::units::quote_literal;
 use swath_formats::convert::Drift;
 use swath_formats::csv::decode::ColumnSpec;
 
 use super::DatasetTable;
 use crate::DatasetFile;
+use crate::inspect::file_rows::read_rows;
 use crate::schema_merge::conflict::{holds, stored_field};
+use crate::schema_merge::widen::{Loss, find_loss};
 
 /// DOUBLE holds every integer up to this magnitude.
 const EXACT_INTEGER_MAX: u64 = 1 << f64::MANTISSA_DIGITS;
@@ -76,19 +82,26 @@ impl DatasetTable {
         Ok(kept)
     }
 
-    /// Warns unless statistics show that DOUBLE holds the integers of the files.
+    /// Doubts a column if a file has integers that DOUBLE does not hold.
     fn report_large_integers(&self, files: &[&DatasetFile], column: &ColumnSpec) {
         let found = stored_fields(files, column).find(|(file, stored)| {
-            matches!(stored.data_type(), DataType::Int64 | DataType::UInt64)
-                && file.layout.as_ref().is_ok_and(|layout| layout.format.capabilities().is_typed)
+            find_loss(stored.data_type(), &column.data_type) == Loss::LargeIntegers
                 && has_exact_bounds(file, stored) != Some(true)
+                && has_small_values(file, column) != Some(true)
         });
         if let Some((file, _)) = found {
             let message = format!(
-                "`{}` is read as DOUBLE, in which integers beyond 2^53 lose precision; {} may have some",
+                "`{}` is DOUBLE in some files, but has integers beyond 2^53 in {}",
                 column.name, file.source.name
             );
-            let note = FileNote::new(NoteKind::Widened, message);
+            let [rounded, exact] = [&column.data_type, &DataType::Utf8View].map(|data_type| {
+                let type_name = quote_literal(&sql_type_name(data_type));
+                format!("{{{}: {type_name}}}", quote_literal(&column.name))
+            });
+            let doubt = Doubt::new(Doubted::Contents)
+                .with_options("to round them", &[("types", rounded.as_str())], Suits::AllFiles)
+                .with_options("to keep all digits", &[("types", exact.as_str())], Suits::AllFiles);
+            let note = FileNote::doubting(NoteKind::Widened, doubt, message);
             self.dataset.notes.add_file_note(&note.about([column.name.as_str()]));
         }
     }
@@ -120,4 +133,23 @@ fn has_exact_bounds(file: &DatasetFile, stored: &Arc<Field>) -> Option<bool> {
         is_exact(&bounds.min_value) && is_exact(&bounds.max_value)
             || bounds.null_count == statistics.num_rows,
     )
+}
+
+/// Reads a column whose statistics do not settle it. `None` if that fails.
+fn has_small_values(file: &DatasetFile, column: &ColumnSpec) -> Option<bool> {
+    let layout = file.layout.as_ref().ok().filter(|_| !file.source.is_stream())?;
+    for batch in read_rows(&file.source, layout, from_ref(column)).ok()? {
+        if has_large_double(batch.ok()?.column(0)) {
+            return Some(false);
+        }
+    }
+    Some(true)
+}
+
+/// Whether a DOUBLE at any depth is too large to show which integer it was.
+fn has_large_double(array: &ArrayRef) -> bool {
+    if let Some(doubles) = array.as_primitive_opt::<Float64Type>() {
+        return doubles.iter().flatten().any(|value| value.abs() >= EXACT_INTEGER_MAX as f64);
+    }
+    array.to_data().child_data().iter().any(|child| has_large_double(&make_array(child.clone())))
 }

@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::DataType;
-use swath_common::error::Result;
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use swath_common::error::{Result, Suits};
 use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use swath_common::sql_type::sql_type_name;
 use swath_common::values::parse::{DateOrder, SpellingRule};
@@ -14,7 +14,7 @@ use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use swath_formats::csv::dialect::CsvOptions;
 use swath_formats::csv::reject::OnError;
 use swath_formats::file_notation::FileReading;
-use swath_formats::text::type_inference::{Decision, Evidence};
+use swath_formats::text::type_inference::{Decision, Evidence, Ordering, Remedy, StringOrder};
 
 use super::column_notes::ColumnNotes;
 use super::conflict::{choose_type, holds};
@@ -40,6 +40,8 @@ pub(super) struct Column {
     distinct: HashSet<DataType>,
     /// Whether a scan has found values beyond the sample that changed the type.
     pub(super) has_mismatches: bool,
+    /// Whether options for its notation suit all files, or would misread those in another notation.
+    suits: Suits,
 }
 
 impl Column {
@@ -54,6 +56,7 @@ impl Column {
             distinct: HashSet::new(),
             conflict: None,
             has_mismatches: false,
+            suits: Suits::AllFiles,
         }
     }
 
@@ -111,15 +114,12 @@ impl Column {
             Some(spec) => spec,
             None => self.decide_for_all(options, type_mismatches, notes)?,
         };
-        if let Some((file, sibling)) = self.notations.find_borrowed_order()
+        if let Some((open, sibling)) = self.notations.find_borrowed_order()
             && spec.data_type.is_temporal()
             && spec.order != DateOrder::Given
         {
-            let message = format!(
-                "has dates in {file} that fit either order; they are read like those in {sibling}, \
-                 which has another delimiter; to set the order, read the files separately with dateformat"
-            );
-            self.notes(notes).add(NoteKind::DateOrder, None, &message);
+            let formats = open.evidence.date_format_options();
+            self.notes(notes).report_borrowed_order(&open.first_file, sibling, &formats);
         }
         Ok(spec)
     }
@@ -167,6 +167,7 @@ impl Column {
             self.adapt_to(counterpart, &mut spec);
         }
         spec.conversion.logical_type = options.logical_types.get(&lower).cloned().map(Box::new);
+        spec.conversion.text_formulas = self.evidence.text_formula().is_some() && !csv.all_varchar;
         spec.is_typed_by_use = options.types_from_use.contains(&lower);
         spec.has_no_values |=
             spec.is_typed_by_use && self.evidence.is_empty() && self.typed.is_none();
@@ -174,13 +175,25 @@ impl Column {
             spec.seen_notation = self.evidence.seen_notation(&spec);
         }
         self.notes(notes).report_truncation(&spec);
-        self.notes(notes).report_thousands_periods(&spec);
+        if !self.has_known_fractions(&spec, options)
+            && let Some((_, file)) = self.sniffed.iter().find(|(seen, _)| seen.is_floating())
+        {
+            self.notes(notes).report_thousands_periods(&spec, file, self.suits);
+        }
         self.notes(notes).report_text_formulas(&spec);
         if csv.all_varchar && spec.data_type == DataType::Utf8View {
             // Every value is read as written, even `\N`.
             spec.null_words.get_or_insert_default();
         }
         Ok(spec)
+    }
+
+    /// Whether the user has declared a type with fractions, or an earlier load has shown some.
+    fn has_known_fractions(&self, spec: &ColumnSpec, options: &ReadOptions) -> bool {
+        let is_declared =
+            options.types.contains_key(&self.name.to_lowercase()) && !spec.is_typed_by_use;
+        is_declared && !spec.data_type.is_integer()
+            || options.earlier_loads.as_ref().is_some_and(|it| it.has_decimal_points(&self.name))
     }
 
     /// Reads each group of files in its own notation. `None` if they have no type in common.
@@ -213,7 +226,7 @@ impl Column {
         };
         let mut specs = Vec::new();
         for Group { key, evidence, first_file } in groups {
-            let mut column = Column::new(self.name.clone());
+            let mut column = Column { suits: Suits::OneFile, ..Column::new(self.name.clone()) };
             column.add(&first_file, &Found::Sniffed(evidence));
             specs.push((key, column.decide(options, &TypeMismatches::new(), notes)?));
         }
@@ -348,8 +361,12 @@ impl Column {
             }
             spec.has_no_values = self.evidence.is_empty();
             spec.has_quoted_numbers = self.evidence.has_only_quoted_numbers();
+            spec.string_orders.extend(self.evidence.string_order().map(|it| (Vec::new(), it)));
             let majority = self.evidence.decide_for_majority();
             spec.majority = majority.map(|majority| Arc::new(self.spec_from(&majority, csv)));
+        }
+        if is_string {
+            spec.string_orders.extend(self.find_declared_order().map(|it| (Vec::new(), it)));
         }
         spec.drift = self.find_drift(&spec.data_type);
         self.report_widening(&spec, &column_notes);
@@ -357,6 +374,28 @@ impl Column {
         // Set after the notes, which would otherwise report it twice.
         spec.conversion.mixes_zones |= self.mixes_zones(&spec.data_type);
         spec
+    }
+
+    /// What a VARCHAR column holds if some file declares numbers or times for it.
+    fn find_declared_order(&self) -> Option<StringOrder> {
+        let declared = self.seen.iter().map(|(seen, _)| seen);
+        let mut ordered = declared.filter(|seen| seen.is_numeric() || is_date_or_timestamp(seen));
+        let first = ordered.next()?.clone();
+        let data_type = ordered.fold(first, |all, seen| widen(&all, seen).unwrap_or(all));
+        let (description, data_type) = match data_type {
+            DataType::Timestamp(_, Some(_)) => ("times in some files", data_type),
+            _ if data_type.is_temporal() => {
+                ("dates in some files", DataType::Timestamp(TimeUnit::Microsecond, None))
+            }
+            _ => ("numbers in some files", DataType::Float64),
+        };
+        Some(StringOrder {
+            ordering: Ordering::Unknown,
+            description,
+            data_type,
+            has_words: false,
+            remedies: vec![Remedy::Type],
+        })
     }
 
     /// The types that the files have by themselves, each with the first such file.
@@ -389,20 +428,15 @@ impl Column {
         widen(typed, &decision.data_type).unwrap_or_else(|| typed.clone())
     }
 
-    /// The most that a file loses by the chosen type, beyond what it would if all rows were in one.
-    fn find_loss(&self, chosen: &DataType) -> Loss {
+    /// What each file loses by the chosen type, beyond what it would if all rows were in one.
+    fn find_losses(&self, chosen: &DataType) -> Vec<Loss> {
         // Inference gives text the type that holds its values, and as VARCHAR it is read as written.
         let inferred = self.sniffed.iter().filter(|(seen, _)| {
             self.typed.is_some()
                 && !chosen.is_string()
                 && !(seen.is_integer() && self.has_exact_doubles(chosen))
         });
-        let inferred = inferred.map(|(seen, _)| match find_loss(seen, chosen) {
-            Loss::None => Loss::None,
-            Loss::LargeIntegers | Loss::Meaning => Loss::Meaning,
-        });
-        let declared = self.seen.iter().map(|(seen, _)| find_loss(seen, chosen));
-        declared.chain(inferred).max().unwrap_or(Loss::None)
+        self.seen.iter().chain(inferred).map(|(seen, _)| find_loss(seen, chosen)).collect()
     }
 
     /// Whether the text values would be DOUBLE beside a fraction too.
@@ -413,10 +447,12 @@ impl Column {
     }
 
     fn find_drift(&self, chosen: &DataType) -> Drift {
-        match self.find_loss(chosen) {
-            _ if self.conflict.is_some() => Drift::Conflict,
-            Loss::LargeIntegers if !chosen.is_nested() => Drift::LargeIntegers,
-            _ => Drift::None,
+        if self.conflict.is_some() {
+            Drift::Conflict
+        } else if self.find_losses(chosen).contains(&Loss::LargeIntegers) {
+            Drift::LargeIntegers
+        } else {
+            Drift::None
         }
     }
 
@@ -446,24 +482,12 @@ impl Column {
         let other = other.map_or_else(String::new, |(seen, file)| {
             format!(" and {} in {file}", sql_type_name(seen))
         });
-        let has = |test: fn(&DataType) -> bool| self.seen.iter().any(|(seen, _)| test(seen));
         // The scan checks the size of integers.
-        let is_routine = spec.drift == Drift::LargeIntegers || self.find_loss(chosen) == Loss::None;
-        let consequence = match chosen {
-            DataType::Float64 if is_routine => String::new(),
-            DataType::Float64 if has(|seen| matches!(seen, DataType::Int64 | DataType::UInt64)) => {
-                "; integers beyond 2^53 lose precision".to_string()
-            }
-            DataType::Utf8View if has(is_date_or_timestamp) => {
-                let is_zoned = has(|seen| matches!(seen, DataType::Timestamp(_, Some(_))));
-                let option = notes.types_option(if is_zoned { "TIMESTAMPTZ" } else { "TIMESTAMP" });
-                format!("; it is compared as a string; to read it as a timestamp: {option}")
-            }
-            _ if self.mixes_zones(chosen) && !spec.conversion.mixes_zones => {
-                "; values without a time zone are in the session time zone, or UTC beside INT96"
-                    .to_string()
-            }
-            _ => String::new(),
+        let is_routine = !self.find_losses(chosen).contains(&Loss::Meaning);
+        let consequence = if self.mixes_zones(chosen) && !spec.conversion.mixes_zones {
+            "; values without a time zone are in the session time zone, or UTC beside INT96"
+        } else {
+            ""
         };
         let first_type = sql_type_name(first_type);
         let message =

@@ -1,8 +1,10 @@
 //! Notes on how the values of a column are written: what was converted, and what stays VARCHAR
-//! because it has two readings. Each note is shown only to statements that use its column.
+//! or in doubt because it has two readings. Each note is shown only to statements that use its
+//! column.
 
 use datafusion::arrow::datatypes::DataType;
-use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
+use swath_common::error::Suits;
+use swath_common::notes::{Doubt, Doubted, FileNote, NoteKind, NoteTag, Notes};
 use swath_common::sql_type::sql_type_name;
 use swath_common::units::quote_literal;
 use swath_common::values::parse::Notation;
@@ -71,20 +73,42 @@ impl ColumnNotes<'_> {
         }
     }
 
-    /// Warns that `1.299` may mean 1299, if it is read as a fraction.
-    pub(super) fn report_thousands_periods(&self, spec: &ColumnSpec) {
+    /// Adds a doubt on what the fields of the column mean in a file.
+    #[track_caller]
+    fn add_doubt(&self, kind: NoteKind, doubt: Doubt, file: &str, predicate: &str) {
+        let note = FileNote::doubting(kind, doubt, format!("`{}` {predicate}", self.name));
+        self.notes.add_file_note(&note.named(file).about([self.name]));
+    }
+
+    /// Records the doubt that `1.299` may mean 1299, if it is read as a fraction.
+    pub(super) fn report_thousands_periods(&self, spec: &ColumnSpec, file: &str, suits: Suits) {
         if spec.data_type.is_numeric()
             && spec.conversion.number.is_none()
             && self.evidence.may_have_thousands_periods()
             && let Some(example) = self.evidence.number_example()
         {
             let message = format!(
-                "has three digits after every period, and {} is read as a fraction; if the period \
-                 is a thousands separator: decimal => ',', thousands => '.'",
+                "has numbers such as {}, whose period can separate thousands or decimals",
                 quote_literal(example)
             );
-            self.add(NoteKind::Dialect, None, &message);
+            let doubt = Doubt::new(Doubted::Notation)
+                .with_options("for thousands", &[("decimal", "','"), ("thousands", "'.'")], suits)
+                .with_options("for decimals", &[("thousands", "','")], suits);
+            self.add_doubt(NoteKind::Dialect, doubt, file, &message);
         }
+    }
+
+    /// Records the doubt on dates in `file` that are read like those of another writer. Each of the
+    /// `formats` has the options for one order.
+    pub(super) fn report_borrowed_order(&self, file: &str, sibling: &str, formats: &[String]) {
+        let message = format!(
+            "has dates that fit either order of day and month, and {sibling}, which shows an \
+             order, has another delimiter"
+        );
+        let doubt = formats.iter().fold(Doubt::new(Doubted::Notation), |doubt, options| {
+            doubt.with_advice(format!("read this file separately, with {options}"))
+        });
+        self.add_doubt(NoteKind::DateOrder, doubt, file, &message);
     }
 
     /// Reports what reading quoted values as numbers loses, or would lose.
@@ -94,7 +118,7 @@ impl ColumnNotes<'_> {
             Some(SpellingRisk::LostSpelling(example)) => {
                 let message = format!(
                     "has quoted values such as {} and is read as {}, which does not keep their \
-                     spelling; if they are codes: {}",
+                     spelling; to keep it: {}",
                     quote_literal(example),
                     sql_type_name(&spec.data_type),
                     self.types_option("VARCHAR")
@@ -121,8 +145,8 @@ impl ColumnNotes<'_> {
         let found = self.evidence.equal_fractions().filter(|_| spec.data_type.is_numeric());
         let Some(([first, second], may_be_codes)) = found else { return };
         let message = format!(
-            "is read as {}, in which '{first}' and '{second}' are equal; if they are versions or \
-             codes: {}",
+            "is read as {}, in which '{first}' and '{second}' are equal; to keep them \
+             apart: {}",
             sql_type_name(&spec.data_type),
             self.types_option("VARCHAR")
         );
@@ -144,16 +168,17 @@ impl ColumnNotes<'_> {
         self.add(NoteKind::Dialect, Some(NoteTag::Routine), &message);
     }
 
-    /// Reports that values such as `="007"` keep their equals sign and their quotes.
+    /// Reports that values such as `="007"` lose their equals sign and their quotes.
     pub(super) fn report_text_formulas(&self, spec: &ColumnSpec) {
-        if let Some(example) = self.evidence.text_formula().filter(|_| spec.data_type.is_string()) {
+        if spec.conversion.text_formulas
+            && let Some(example) = self.evidence.text_formula()
+        {
             let message = format!(
-                "has spreadsheet formulas such as {}, which are read as written; to get the \
-                 strings in them: regexp_replace(\"{}\", '^=\"(.*)\"$', '\\1')",
-                quote_literal(example),
-                self.name.replace('"', "\"\"")
+                "has spreadsheet formulas such as {}, which are read as the strings in them; to \
+                 read them as written: all_varchar => true",
+                quote_literal(example)
             );
-            self.add(NoteKind::Dialect, None, &message);
+            self.add(NoteKind::Dialect, Some(NoteTag::Routine), &message);
         }
     }
 

@@ -9,6 +9,7 @@ use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
 
 use super::names::{Files, MatchedColumn};
 use super::shown_names;
+use super::unrelated::doubt_missing_header;
 
 /// Adds one note for each number of files that lack a column. `counts` has the number of files of
 /// each layout. A load gets a note for each column, because it withdraws those with defaults.
@@ -56,6 +57,10 @@ pub(super) fn report_unrelated(
     files: &Files<'_>,
     notes: &Notes,
 ) {
+    if let Some(note) = doubt_missing_header(files) {
+        notes.add_file_note(&note.about(columns.iter().map(|column| column.name.as_str())));
+        return;
+    }
     let filled = || files.iter().filter(|(_, layout)| !layout.columns.is_empty());
     let layout_count = filled().count();
     let are_events = filled().all(|(_, layout)| layout.json().is_some())

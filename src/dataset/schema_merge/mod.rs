@@ -20,7 +20,7 @@ mod nested_json;
 mod notations;
 mod null_words;
 mod unrelated;
-mod widen;
+pub(crate) mod widen;
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -114,6 +114,9 @@ pub(crate) fn merge_schemas(
             && !options.types.contains_key(&spec.name.to_lowercase())
         {
             spec.guessed = matched.sources.iter().all(|source| source.evidence(files).is_some());
+            if spec.guessed && spec.data_type.is_nested() && !options.format.csv.all_varchar {
+                spec.string_orders = shape.string_orders();
+            }
             // The strings of another format are not JSON.
             let is_json = matched.sources.iter().all(|source| source.json_member(files).is_some());
             if is_json && !options.format.csv.all_varchar {

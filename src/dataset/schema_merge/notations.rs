@@ -55,9 +55,9 @@ impl Notations {
         is_separate.then_some(groups)
     }
 
-    /// A file whose dates fit either order, and the sibling that settles it although it has another
+    /// Files whose dates fit either order, and the sibling that they follow although it has another
     /// delimiter, and so probably another writer.
-    pub(super) fn find_borrowed_order(&self) -> Option<(&str, &str)> {
+    pub(super) fn find_borrowed_order(&self) -> Option<(&Group, &str)> {
         let mut open = self.0.iter().filter(|it| it.evidence.has_ambiguous_dates());
         open.find_map(|open| {
             let settles = |sibling: &&Group| {
@@ -69,7 +69,7 @@ impl Notations {
             if siblings.iter().any(|sibling| sibling.key.delimiter == open.key.delimiter) {
                 return None;
             }
-            Some((open.first_file.as_str(), siblings.first()?.first_file.as_str()))
+            Some((open, siblings.first()?.first_file.as_str()))
         })
     }
 

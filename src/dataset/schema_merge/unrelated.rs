@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use datafusion::arrow::datatypes::DataType;
+use swath_common::notes::{Doubt, Doubted, FileNote, NoteKind, NoteTag};
 use swath_common::units::quote_literal;
 use swath_formats::{FileColumn, FileLayout, Found};
 
@@ -20,12 +21,12 @@ type Names = BTreeSet<String>;
 pub(super) fn describe_unrelated(files: &Files<'_>) -> Option<String> {
     let runs = || files.chunk_by(|(_, one), (_, other)| have_same_names(one, other));
     runs().nth(1)?;
-    if let Some(message) = describe_parts(files) {
-        return Some(message);
+    if let Some(parts) = find_parts(files) {
+        return Some(format!("{}; {}", parts.describe(), parts.advise()));
     }
     let mut schemas: Vec<(&str, Names)> = Vec::new();
     for (file, layout) in runs().map(|run| run[0]) {
-        let names: Names = layout.columns.iter().map(|column| column.name.to_lowercase()).collect();
+        let names = compared_names(layout);
         if !names.is_empty() && schemas.iter().all(|(_, known)| *known != names) {
             schemas.push((file, names));
         }
@@ -40,13 +41,52 @@ pub(super) fn describe_unrelated(files: &Files<'_>) -> Option<String> {
     }
     let other = schemas.first()?.0;
     Some(format!(
-        "the files seem to be unrelated tables, but are read as one: {first} and {other} share few \
-         or no columns; to read one table, name its file or directory"
+        "{first} and {other} share few or no columns, so each has NULL in the columns of the \
+         other; to read one table, name its file or directory"
     ))
 }
 
-/// A sentence with the option that reads CSV files as the parts of one, if only one has a header.
-fn describe_parts(files: &Files<'_>) -> Option<String> {
+/// The names that a file gives its columns, or the numbered ones if it gives none.
+fn compared_names(layout: &FileLayout) -> Names {
+    let is_numbered =
+        |name: &String| name.strip_prefix("column").is_some_and(|it| it.parse::<u32>().is_ok());
+    let names = layout.columns.iter().map(|column| column.name.to_lowercase());
+    let (numbered, given): (Names, Names) = names.partition(is_numbered);
+    if given.is_empty() { numbered } else { given }
+}
+
+/// CSV files that have as many columns, but not the same header.
+struct Parts<'a> {
+    first: &'a str,
+    other: &'a str,
+    /// Whether `other` has no header, and values that fit the columns of `first`.
+    may_continue: bool,
+    /// The option that reads them as the parts of one file.
+    option: String,
+}
+
+impl Parts<'_> {
+    fn describe(&self) -> String {
+        format!("{} has as many columns as {} but not its header", self.other, self.first)
+    }
+
+    fn advise(&self) -> String {
+        format!("to match the columns by position: {}", self.option)
+    }
+}
+
+/// Doubts a file without a header that may continue another, but has not taken its names.
+pub(super) fn doubt_missing_header(files: &Files<'_>) -> Option<FileNote> {
+    let parts = find_parts(files).filter(|parts| parts.may_continue)?;
+    let doubt = Doubt::new(Doubted::Contents)
+        .with_advice(parts.advise())
+        .with_advice("to read one table, name its file or directory");
+    let note = FileNote::doubting(NoteKind::MissingColumn, doubt, parts.describe());
+    Some(FileNote { tag: Some(NoteTag::Unrelated), ..note })
+}
+
+/// Finds CSV files that can be read as the parts of one, of which only the first has a header.
+fn find_parts<'a>(files: &Files<'a>) -> Option<Parts<'a>> {
     let has_header = |layout: &FileLayout| layout.csv().is_some_and(|csv| csv.dialect.header);
     let &(first, header) = files.iter().find(|(_, layout)| has_header(layout))?;
     let is_string = |column: &FileColumn| match &column.found {
@@ -64,21 +104,22 @@ fn describe_parts(files: &Files<'_>) -> Option<String> {
     };
     let mut others =
         files.iter().filter(|(_, it)| !it.columns.is_empty() && !have_same_names(it, header));
-    let &(other, _) = others.clone().next()?;
+    let &(other, other_layout) = others.clone().next()?;
     let names = header.columns.iter().map(|column| quote_literal(&column.name));
-    let option = match has_only_strings {
-        true => {
-            let entries: Vec<String> = names.map(|name| format!("{name}: 'VARCHAR'")).collect();
-            format!("columns => {{{}}}", entries.join(", "))
-        }
-        false => format!("names => [{}]", names.collect::<Vec<_>>().join(", ")),
+    let option = if has_only_strings {
+        let entries: Vec<String> = names.map(|name| format!("{name}: 'VARCHAR'")).collect();
+        format!("columns => {{{}}}", entries.join(", "))
+    } else {
+        format!("names => [{}]", names.collect::<Vec<_>>().join(", "))
     };
-    others.all(|(_, layout)| is_part(layout)).then(|| {
-        format!(
-            "{other} has as many columns as {first} but not its header, so they are read as \
-             different columns; if the files are parts of one table: {option}"
-        )
-    })
+    let fits = |(named, own): (&FileColumn, &FileColumn)| {
+        let is_empty = matches!(&own.found, Found::Sniffed(seen) if seen.is_empty());
+        is_string(named) || !is_string(own) || is_empty
+    };
+    let may_continue = !has_header(other_layout)
+        && header.columns.iter().zip(other_layout.columns.iter()).all(fits);
+    let parts = Parts { first, other, may_continue, option };
+    others.all(|(_, layout)| is_part(layout)).then_some(parts)
 }
 
 /// Whether they share most columns of one, or half of the columns of both.

@@ -151,7 +151,7 @@ fn pair_fields<'a>(
 
 /// What values can lose when they are read as a wider type, from least to most.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Loss {
+pub(crate) enum Loss {
     None,
     /// The last digits of integers beyond 2^53.
     LargeIntegers,
@@ -160,7 +160,7 @@ pub(super) enum Loss {
 }
 
 /// What the values of `from` can lose as `to`, which [`widen`] has made of it.
-pub(super) fn find_loss(from: &DataType, to: &DataType) -> Loss {
+pub(crate) fn find_loss(from: &DataType, to: &DataType) -> Loss {
     use DataType::{Date32, Dictionary, Float64, Int64, Null, Struct, Timestamp, UInt64};
     let in_fields = |from: &FieldRef, to: &FieldRef| find_loss(from.data_type(), to.data_type());
     match (&viewed(from), &viewed(to)) {

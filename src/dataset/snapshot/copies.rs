@@ -1,126 +1,171 @@
-//! Converted copies: warns when a dataset has `a.csv` beside `a.csv.gz` or `a.parquet`.
+//! Copies: the rows of a file count once, however often a location has them.
 //!
-//! Names only select the candidates. The warning needs their first rows to agree.
+//! ```text
+//! equal content, and a name that shows a copy     the copy is skipped
+//! equal content in a series, or in a single row   data
+//! any other equal content, or a conversion        a doubt
+//! ```
+//!
+//! A scan decides among the files that its filters keep, so one that selects only a copy reads it.
+//! A file that the user names is read.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
-use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::Schema;
-use swath_common::error::Result;
-use swath_common::notes::{NoteKind, Notes};
-use swath_common::units::format_counted;
-use swath_common::values::display::Values;
-use swath_formats::csv::decode::ColumnSpec;
-use swath_formats::csv::reject::Rejects;
+use swath_common::notes::{Doubt, Doubted, FileNote, NoteKind};
+use swath_common::units::{format_counted, quote_literal};
 use swath_formats::source_file::SourceFile;
-use swath_formats::{FileLayout, FilePart, ReadRequest, Wanted};
 
-use crate::listing::strip_extensions;
-use crate::provider::file_fields;
+use super::conversions::find_conversion;
+pub use super::copy_names::is_named_as_copy;
+use super::copy_names::{base_name, count_aliases};
+use super::equal_files::compare_files;
+use super::series::{Kinship, find_kinship};
+use crate::inspect::file_notes::read_function;
+use crate::inspect::file_rows::read_first_rows;
+use crate::partitions::hive_partitions::keys_in;
 use crate::{Dataset, DatasetFile};
 
-const COMPARED_ROWS_MAX: usize = 1024;
-const COMPARED_COLUMNS_MAX: usize = 32;
-/// If this many pairs differ, equal names mean nothing in the dataset.
-const COMPARED_PAIRS_MAX: usize = 64;
-/// What Spark puts before `.parquet`.
-const CODECS: [&str; 5] = [".gz", ".gzip", ".lz4", ".snappy", ".zstd"];
-
-/// Reports files whose names differ only in their extensions, and whose rows agree.
-pub(crate) fn report_copies(dataset: &Dataset) {
-    let pairs = find_namesakes(&dataset.files);
-    let mut compared = pairs.iter().take(COMPARED_PAIRS_MAX);
-    let Some([one, other]) = compared.find(|pair| is_copy(dataset, **pair) == Some(true)) else {
-        return;
-    };
-    let more = match pairs.len() as u64 - 1 {
-        0 => String::new(),
-        count => format!(" ({} with such names)", format_counted(count, "other pair")),
-    };
-    let (one, other) = (&one.source.name, &other.source.name);
-    let message = format!(
-        "{other} seems to be a copy of {one}, so their rows are counted twice{more}; to read one kind of file, end the location with a glob such as **/*{}",
-        &one[stem(one).len()..]
-    );
-    dataset.notes.add(NoteKind::Duplicate, message);
+/// The files of a dataset that have equal content.
+#[derive(Debug, Clone, Default)]
+pub struct Repetitions {
+    /// The names of equal files of one partition, each original before its copies.
+    groups: Vec<Vec<String>>,
+    /// The names that the user wrote.
+    named: HashSet<String>,
 }
 
-fn stem(name: &str) -> &str {
-    let stem = strip_extensions(name);
-    CODECS.iter().find_map(|codec| stem.strip_suffix(codec)).unwrap_or(stem)
+impl Repetitions {
+    /// `groups` has positions in `files`.
+    pub(crate) fn new(
+        files: &[Arc<SourceFile>],
+        groups: &[Vec<usize>],
+        named: HashSet<String>,
+    ) -> Self {
+        let to_names = |group: &Vec<usize>| {
+            let mut names = Vec::from_iter(group.iter().map(|idx| files[*idx].name.clone()));
+            names.sort_by_cached_key(|name| (count_aliases(name), name.len()));
+            names
+        };
+        Repetitions { groups: groups.iter().map(to_names).collect(), named }
+    }
+
+    pub(super) fn is_named(&self, name: &str) -> bool {
+        self.named.contains(name)
+    }
+
+    /// The copies among the files that are read, each with an original that is read too.
+    fn find_copies(&self, is_read: impl Fn(&str) -> bool) -> BTreeMap<&str, &str> {
+        let mut copies = BTreeMap::new();
+        for group in &self.groups {
+            let mut names = Vec::from_iter(group.iter().map(String::as_str));
+            names.retain(|&name| is_read(name) && !copies.contains_key(name));
+            let mut originals = HashMap::new();
+            for &name in &names {
+                let namesake = *originals.entry(base_name(name)).or_insert(name);
+                let original =
+                    [namesake, names[0]].into_iter().find(|it| is_named_as_copy(name, it));
+                if let Some(original) = original
+                    && !self.is_named(name)
+                {
+                    copies.insert(name, original);
+                }
+            }
+        }
+        copies
+    }
+
+    /// The files that are read and equal an earlier one outside their series, each after that one.
+    fn find_pairs(&self, is_read: impl Fn(&str) -> bool) -> Vec<(&str, &str, Kinship)> {
+        let mut pairs = Vec::new();
+        for group in &self.groups {
+            let mut names = group.iter().map(String::as_str).filter(|&name| is_read(name));
+            let Some(first) = names.next() else { continue };
+            let others = names.filter(|name| !self.is_named(name));
+            pairs.extend(others.map(|name| (first, name, find_kinship(first, name))));
+        }
+        pairs.retain(|(_, _, kinship)| *kinship != Kinship::Series);
+        pairs
+    }
 }
 
-/// The pairs of inspected files of one partition whose names differ only in their extensions.
-fn find_namesakes(files: &[DatasetFile]) -> Vec<[&DatasetFile; 2]> {
-    let files = files.iter().filter(|file| file.layout.is_ok() && !file.source.is_stream());
-    let mut extensions = files.clone().map(|it| &it.source.name[stem(&it.source.name).len()..]);
-    let first = extensions.next();
-    if extensions.all(|extension| Some(extension) == first) {
-        return Vec::new();
+impl Dataset {
+    /// A file that scans skip as a copy, and its original.
+    pub fn find_copy(&self) -> Option<(&str, &str)> {
+        self.repetitions.find_copies(|_| true).pop_first()
     }
-    let (mut by_stem, mut pairs) = (HashMap::new(), Vec::new());
-    for file in files {
-        let earlier = by_stem.insert((stem(&file.source.name), &file.partition_values), file);
-        pairs.extend(earlier.map(|earlier| [earlier, file]));
-    }
-    pairs
-}
 
-/// Whether the first rows have the same values in most of the columns that both files have. A
-/// conversion may sort the rows, and change the values of a few columns. `None` if it is unknown.
-fn is_copy(dataset: &Dataset, files: [&DatasetFile; 2]) -> Option<bool> {
-    let layouts = [files[0].layout.as_ref().ok()?, files[1].layout.as_ref().ok()?];
-    // A load has compared the decompressed files, and its options say what to do with equal ones.
-    if dataset.options.earlier_loads.is_some() && layouts[0].format == layouts[1].format {
-        return None;
+    /// Removes the copies of other files from `files`, which are in path order.
+    pub(crate) fn skip_copies(&self, files: &mut Vec<&DatasetFile>) {
+        let copies = self.repetitions.find_copies(|name| find_file(files, name).is_some());
+        let Some((copy, original)) = copies.first_key_value() else { return };
+        let more = match copies.len() as u64 - 1 {
+            0 => String::new(),
+            count => format!(", and {}", format_counted(count, "other such file")),
+        };
+        let message =
+            format!("skipped {copy}, a copy of {original}{more} (to read such a file, name it)");
+        self.notes.add(NoteKind::Duplicate, message);
+        files.retain(|file| !copies.contains_key(file.source.name.as_str()));
     }
-    let is_shared = |column: &&ColumnSpec| {
-        layouts
-            .iter()
-            .all(|it| it.columns.iter().any(|it| it.name.eq_ignore_ascii_case(&column.name)))
-    };
-    let shared = dataset.columns.iter().filter(is_shared);
-    let columns = Vec::from_iter(shared.take(COMPARED_COLUMNS_MAX).cloned());
-    let read = |idx: usize| read_first_rows(&files[idx].source, layouts[idx], &columns).ok()?;
-    let (one, other) = (read(0)?, read(1)?);
-    let sorted_values = |batch: &RecordBatch, column: usize| {
-        let values = Values::new(batch.column(column)).ok()?;
-        let rows = 0..one.num_rows().min(other.num_rows());
-        let strings = rows.map(|row| values.get(row).ok().flatten().unwrap_or_default());
-        let mut strings = Vec::from_iter(strings);
-        strings.sort_unstable();
-        Some(strings)
-    };
-    // Columns with one value agree in unrelated files too, so they cannot outvote a difference.
-    let (mut varied_count, mut different_count) = (0, 0);
-    for column in 0..columns.len() {
-        let values = sorted_values(&one, column)?;
-        if values != sorted_values(&other, column)? {
-            different_count += 1;
-        } else if values.first() != values.last() {
-            varied_count += 1;
+
+    /// Records a doubt if two of `files`, which are in path order, have the same rows.
+    pub(crate) fn report_doubled_rows(&self, files: &[&DatasetFile]) {
+        if let Some(note) = find_conversion(self, files).or_else(|| self.find_equal_pair(files)) {
+            self.notes.add_file_note(&note);
         }
     }
-    Some(!columns.is_empty() && varied_count >= 3 * different_count)
+
+    fn find_equal_pair(&self, files: &[&DatasetFile]) -> Option<FileNote> {
+        let mut row_counts = HashMap::new();
+        let pairs = self.repetitions.find_pairs(|name| find_file(files, name).is_some());
+        let (first, second, _) = pairs.into_iter().find(|&(first, _, kinship)| {
+            let count = || find_file(files, first).and_then(count_first_rows).unwrap_or(0);
+            // One row can be equal by chance.
+            let count_min = if kinship == Kinship::Derived { 1 } else { 2 };
+            *row_counts.entry(first).or_insert_with(count) >= count_min
+        })?;
+        let function = read_function(find_file(files, second)?.layout.as_deref().ok());
+        let quoted = quote_literal(second);
+        let doubt = Doubt::new(Doubted::Contents)
+            .with_advice(format!("to count their rows once: WHERE filename <> {quoted}"))
+            .with_advice(format!(
+                "to read both, add the file to the locations: {function}([..., {quoted}])"
+            ));
+        let message = format!("{first} and {second} have the same content");
+        Some(FileNote::doubting(NoteKind::Duplicate, doubt, message))
+    }
 }
 
-/// The first batch of a file, or `None` if it has no rows. It leaves no notes.
-pub(crate) fn read_first_rows(
-    file: &Arc<SourceFile>,
-    layout: &FileLayout,
-    columns: &[ColumnSpec],
-) -> Result<Option<RecordBatch>> {
-    let request = Arc::new(ReadRequest {
-        dataset: 0,
-        schema: Arc::new(Schema::new(file_fields(columns))),
-        columns: columns.iter().cloned().map(Wanted::Column).collect(),
-        batch_rows: COMPARED_ROWS_MAX,
-        predicate: None,
-        checked: Vec::new(),
-        rejects: Arc::new(Rejects::counted(None)),
-        notes: Notes::default(),
-    });
-    let mut batches = layout.open(file, FilePart::default(), &request)?;
-    batches.find(|batch| !batch.as_ref().is_ok_and(|it| it.num_rows() == 0)).transpose()
+/// The names of the files that count once only while each of them stays as it is.
+pub fn find_repeated_files(files: &[Arc<SourceFile>], thread_count: usize) -> HashSet<String> {
+    let mut numbers = HashMap::new();
+    let number_partition = |file: &Arc<SourceFile>| {
+        let next = numbers.len();
+        Some(*numbers.entry(keys_in(&file.name)).or_insert(next))
+    };
+    let partitions = Vec::from_iter(files.iter().map(number_partition));
+    let groups = compare_files(files, &partitions, None, thread_count).groups;
+    let repetitions = Repetitions::new(files, &groups, HashSet::new());
+    let mut pairs = Vec::from_iter(repetitions.find_copies(|_| true));
+    for (one, other, kinship) in repetitions.find_pairs(|_| true) {
+        if kinship == Kinship::Derived {
+            pairs.push((one, other));
+        }
+    }
+    pairs.into_iter().flat_map(|(one, other)| [one.to_string(), other.to_string()]).collect()
+}
+
+fn find_file<'a>(files: &[&'a DatasetFile], name: &str) -> Option<&'a DatasetFile> {
+    let idx = files.binary_search_by(|file| file.source.name.as_str().cmp(name)).ok()?;
+    Some(files[idx])
+}
+
+/// The number of rows of a small file, or of the first batch of a large one.
+fn count_first_rows(file: &DatasetFile) -> Option<u64> {
+    let layout = file.layout.as_ref().ok()?;
+    match layout.parquet() {
+        Some(parquet) => parquet.row_count(&file.source).ok(),
+        None => Some(read_first_rows(&file.source, layout, &[]).ok()??.num_rows() as u64),
+    }
 }

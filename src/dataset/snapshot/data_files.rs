@@ -188,6 +188,7 @@ impl DataFileOpener {
             id: self.id,
             files,
             skipped: Vec::new(),
+            repetitions: Default::default(),
             mismatches: Default::default(),
             schema: table_schema(&columns, &partitions, &self.options),
             columns,

@@ -1,30 +1,14 @@
-//! Duplicate file detection: warns when two files of a dataset have identical content.
-//!
-//! Files are compared by length, then by a checksum of their first and last bytes, and only then
-//! byte by byte. Files without rows are not duplicates, and neither are the small numbered parts of
-//! one table, which can be equal by chance.
+//! The tests by which duplicate files are recognized: of their bytes, their sizes and their names.
 
+use std::io::{self, BufRead, BufReader, Read};
 use std::sync::Arc;
 
-use datafusion::scalar::ScalarValue;
 use swath_common::error::Result;
-use swath_common::notes::NoteKind;
-use swath_common::units::format_counted;
 use swath_formats::FileLayout;
 use swath_formats::source_file::SourceFile;
 
-use super::copies::read_first_rows;
-use crate::cache::layout_cache::Layouts;
-use crate::{OpenRequest, in_parallel};
+use crate::inspect::file_rows::read_first_rows;
 
-/// Files up to this size are compared byte by byte if their fingerprints are equal.
-const COMPARED_LEN_MAX_BYTES: u64 = 64 * 1024 * 1024;
-/// With how many earlier files of the same fingerprint a file is compared.
-const COMPARISONS_MAX: usize = 8;
-/// The search ends with this many pairs.
-const PAIRS_MAX: usize = 100;
-/// Fewer checksums are not worth a thread.
-const FILES_PER_THREAD_MIN: usize = 256;
 /// A dataset of fewer files is not taken for a table that was split into small parts.
 const PARTS_MIN: usize = 5;
 /// Parts up to these sizes may be equal by chance, if their names differ only in numbers or IDs.
@@ -32,87 +16,6 @@ const SMALL_CSV_DATA_MAX_BYTES: u64 = 1024;
 const SMALL_PARQUET_ROWS_MAX: u64 = 100;
 /// For the formats that repeat or pad their metadata.
 const SMALL_LEN_MAX_BYTES: u64 = 4096;
-
-/// Reports files of one location that have the same content, so their rows are counted twice.
-///
-/// Equal files in different partitions have different rows. Returns the fingerprints of the local
-/// files that it compared.
-pub(crate) fn report_duplicates(
-    files: &[Arc<SourceFile>],
-    layouts: &[Result<Arc<FileLayout>>],
-    known: &Layouts<'_>,
-    values: &[Arc<[ScalarValue]>],
-    request: &OpenRequest<'_>,
-) -> Vec<Option<u32>> {
-    let is_small = |idx: usize| {
-        layouts[idx].as_ref().is_ok_and(|it| is_small_part(&files[idx], it, files.len()))
-    };
-    let is_series = |one: usize, other: usize| is_same_series(&files[one].name, &files[other].name);
-    // The files of a partition share one allocation of its values.
-    let group_of = |idx: usize| (values[idx].as_ptr().addr(), files[idx].identity.len);
-    // A preview has no rows of the later files.
-    let count = files.len().min(request.hints.preview_rows.unwrap_or(usize::MAX));
-    let readable = (0..count).filter(|idx| layouts[*idx].is_ok() && !files[*idx].is_stream());
-    let groups = find_groups(readable.map(|idx| (group_of(idx), idx)).collect());
-    // Counting the rows of an object may take a request, unlike its fingerprint.
-    let needs_fingerprints = |group: &Vec<usize>| {
-        files[group[0]].as_object().is_some()
-            || !is_small(group[0])
-            || !group[1..].iter().all(|idx| is_series(group[0], *idx))
-    };
-    let suspects: Vec<usize> = groups.into_iter().filter(needs_fingerprints).flatten().collect();
-    let thread_count = request.thread_count.min(suspects.len() / FILES_PER_THREAD_MIN);
-    let prints = in_parallel(suspects.len(), thread_count, |at| {
-        let file = &files[suspects[at]];
-        match file.as_object() {
-            // The metadata of an object identifies its content, so nothing is read.
-            Some(object) => object.content_fingerprint(),
-            None => known.fingerprint(file).or_else(|| fingerprint(file).ok()),
-        }
-    });
-    let (mut fingerprints, mut keyed) = (vec![None; files.len()], Vec::new());
-    for (idx, print) in suspects.into_iter().zip(prints.into_iter().map(Option::flatten)) {
-        fingerprints[idx] = print.filter(|_| files[idx].as_object().is_none());
-        keyed.extend(print.map(|print| ((group_of(idx), print), idx)));
-    }
-    let (groups, mut pairs) = (find_groups(keyed), Vec::new());
-    for group in &groups {
-        let has_rows = |layout: &Arc<FileLayout>| has_rows(&files[group[0]], layout);
-        if pairs.len() == PAIRS_MAX || !layouts[group[0]].as_ref().is_ok_and(has_rows) {
-            continue;
-        }
-        let are_small = is_small(group[0]);
-        let is_chance = |one, other| are_small && is_series(one, other);
-        let found = group.iter().enumerate().filter_map(|(at, &copy)| {
-            let mut earlier = group[..at.min(COMPARISONS_MAX)].iter().copied();
-            let original = earlier
-                .find(|&it| !is_chance(it, copy) && known.are_duplicates(&files[it], &files[copy]));
-            Some((&files[original?].name, &files[copy].name))
-        });
-        pairs.extend(found.take(PAIRS_MAX - pairs.len()));
-    }
-    if let Some((first, second)) = pairs.first() {
-        let bound = if pairs.len() == PAIRS_MAX { "at least " } else { "" };
-        let more = match pairs.len() as u64 - 1 {
-            0 => String::new(),
-            count => format!(", and {bound}{} more", format_counted(count, "pair")),
-        };
-        let message = format!(
-            "{first} and {second} have the same content, so their rows are counted twice{more}"
-        );
-        request.notes.add(NoteKind::Duplicate, message);
-    }
-    fingerprints
-}
-
-/// The groups of two or more positions that have the same key, in the order of their first ones.
-fn find_groups<K: Ord>(mut keyed: Vec<(K, usize)>) -> Vec<Vec<usize>> {
-    keyed.sort_unstable();
-    let groups = keyed.chunk_by(|a, b| a.0 == b.0).filter(|group| group.len() > 1);
-    let mut groups = Vec::from_iter(groups.map(|it| Vec::from_iter(it.iter().map(|it| it.1))));
-    groups.sort_unstable();
-    groups
-}
 
 /// False only if a file is known to have no rows.
 pub(crate) fn has_rows(file: &Arc<SourceFile>, layout: &FileLayout) -> bool {
@@ -179,12 +82,18 @@ pub(crate) fn fingerprint(file: &Arc<SourceFile>) -> Result<u32> {
     Ok(crc.sum())
 }
 
-/// Compares two files of the same length byte by byte; very large ones are assumed to differ.
+/// Compares two files of the same length byte by byte.
 pub(crate) fn same_content(a: &Arc<SourceFile>, b: &Arc<SourceFile>) -> bool {
     const BLOCK_LEN_BYTES: u64 = 1 << 20;
     let len = a.identity.len;
-    if len > COMPARED_LEN_MAX_BYTES || a.as_object().is_some() {
-        return a.identity.inode == b.identity.inode && a.identity.inode != (0, 0);
+    if a.identity.inode == b.identity.inode
+        && a.identity.inode != (0, 0)
+        && a.archive_entry().is_none()
+    {
+        return true;
+    }
+    if a.as_object().is_some() {
+        return have_equal_lines(a, b);
     }
     let (Ok(left), Ok(right)) = (a.open(), b.open()) else { return false };
     let mut start = 0;
@@ -198,6 +107,26 @@ pub(crate) fn same_content(a: &Arc<SourceFile>, b: &Arc<SourceFile>) -> bool {
         start += count as u64;
     }
     true
+}
+
+/// Whether two files differ at most in carriage returns and a byte order mark.
+pub(super) fn have_equal_lines(one: &Arc<SourceFile>, other: &Arc<SourceFile>) -> bool {
+    const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+    let open = |file: &Arc<SourceFile>| {
+        let mut reader = BufReader::new(file.read_all().ok()?);
+        if reader.fill_buf().ok()?.starts_with(BYTE_ORDER_MARK) {
+            reader.consume(BYTE_ORDER_MARK.len());
+        }
+        Some(reader.bytes().filter(|byte: &io::Result<u8>| !matches!(byte, Ok(b'\r'))))
+    };
+    let (Some(mut left), Some(mut right)) = (open(one), open(other)) else { return false };
+    loop {
+        match (left.next(), right.next()) {
+            (None, None) => return true,
+            (Some(Ok(byte)), Some(Ok(other_byte))) if byte == other_byte => {}
+            _ => return false,
+        }
+    }
 }
 
 #[cfg(test)]

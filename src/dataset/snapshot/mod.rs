@@ -3,15 +3,20 @@
 //! Resolving a snapshot inspects no data file. It comes from a directory listing; the files of a
 //! Delta Lake or Iceberg table come from its log instead (`super::snapshot::table_log`).
 
-pub(crate) mod copies;
+mod conversions;
+pub mod copies;
+mod copy_names;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
 pub(crate) mod data_files;
 pub(crate) mod duplicates;
+pub(crate) mod equal_files;
 pub mod fingerprint;
+mod series;
 pub mod subset;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
 pub mod table_log;
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use swath_common::error::{Error, ErrorCode, Place, Result};
@@ -37,6 +42,8 @@ pub(super) struct Snapshot {
     pub partitions: Partitions,
     /// The skipped entries that may hold data.
     pub skipped: Vec<Skipped>,
+    /// The names that the user wrote, rather than a directory or a glob.
+    pub named: HashSet<String>,
 }
 
 impl Snapshot {
@@ -65,9 +72,12 @@ impl Snapshot {
         if let Some(format) = request.options.format.format {
             listing.skip_other_formats(format, request.locations);
         }
-        listing.skip_replaced_parts(request.storage);
-        listing.report_uncommitted(request.notes);
-        let Listing { mut files, mut skipped, notes, .. } = listing;
+        if !request.options.ignore_table_log {
+            listing.follow_commit_records(request.storage);
+            listing.check_has_files(request.locations, request.storage)?;
+        }
+        let Listing { mut files, mut skipped, mut named, notes, .. } = listing;
+        named.extend(request.locations.iter().cloned());
         notes.iter().for_each(|note| request.notes.add_file_note(note));
         skipped.retain(|entry| entry.reason != SkipReason::NotData);
         if request.selection.is_quick_sample() {
@@ -78,7 +88,7 @@ impl Snapshot {
         let source = (request.locations, request.storage);
         let keys = PathKeys::new(&request.options, source, names.iter().copied(), request.notes)?;
         let partitions = hive_partitions::find(&names, &keys, request.notes);
-        Ok(Snapshot { files, partitions, skipped })
+        Ok(Snapshot { files, partitions, skipped, named })
     }
 
     /// The names of the files, as the user knows them.

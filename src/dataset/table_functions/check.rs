@@ -92,7 +92,10 @@ pub fn findings_table(dataset: &Dataset, thread_count: usize) -> Result<RecordBa
     // Before the pass, which may discard the spool of a stream.
     let strays: Vec<Reject> =
         dataset.columns.iter().filter_map(|column| find_stray(dataset, column)).collect();
-    dataset.report_stored_keys(&Vec::from_iter(&dataset.files), |_| true);
+    let mut files = Vec::from_iter(&dataset.files);
+    dataset.skip_copies(&mut files);
+    dataset.report_doubled_rows(&files);
+    dataset.report_stored_keys(&files, |_| true);
     let rejects = pass(dataset, thread_count);
     let has_stray = |name: &String| {
         strays.iter().flat_map(|stray| &stray.column).any(|column| column.to_lowercase() == *name)

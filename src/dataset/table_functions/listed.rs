@@ -121,7 +121,7 @@ impl ListedFunction {
             matches!(self.0, Kind::Content(Content::Json(_)) | Kind::Footer(_) | Kind::Sheets);
         let list = if only_data { listing::list } else { listing::list_all };
         let Listing { files, mut skipped, notes, .. } = list(request.locations, request.storage)?;
-        skipped.retain(|it| !matches!(it.reason, SkipReason::NotData | SkipReason::OtherCase));
+        skipped.retain(|it| it.reason != SkipReason::NotData);
         notes.iter().for_each(|note| request.notes.add_file_note(note));
         for (_, message) in Skipped::describe(&skipped) {
             request.notes.add(NoteKind::Skipped, message);

@@ -15,7 +15,7 @@ use swath_common::sql_type::sql_type_name;
 use swath_common::units::quote_literal;
 use swath_common::values::parse::DateOrder;
 use swath_formats::csv::CsvLayout;
-use swath_formats::csv::dialect::{CsvOptions, Ragged};
+use swath_formats::csv::dialect::{CsvOptions, Ragged, TotalRows};
 use swath_formats::csv::reject::OnError;
 use swath_formats::{FileLayout, Found};
 
@@ -213,6 +213,11 @@ pub(super) fn call(name: &str, layout: &FileLayout, csv: &CsvLayout, dataset: &D
     let footer_lines = csv.shape.footer.line_count().filter(|count| *count > 0);
     if let Some(count) = given.skip_footer.or(footer_lines) {
         options.push(format!("skip_footer => {count}"));
+    }
+    match given.totals {
+        Some(TotalRows::Skip) => options.push("totals => 'skip'".to_string()),
+        Some(TotalRows::Keep) => options.push("totals => 'keep'".to_string()),
+        None => {}
     }
     if csv.has_derived_names || given.names.is_some() || given.names_without_header.is_some() {
         let names = layout.columns.iter().map(|column| &column.name);

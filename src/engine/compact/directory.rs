@@ -20,6 +20,7 @@ use swath_common::platform::open_files::OpenFiles;
 use swath_common::platform::paths::canonicalize;
 use swath_common::units::format_first;
 use swath_dataset::listing;
+use swath_dataset::snapshot::copies::find_repeated_files;
 use swath_formats::compression::Compression;
 use swath_formats::part_names::is_generated_name;
 use swath_formats::source_file::{Identity, SourceFile};
@@ -116,7 +117,10 @@ pub(super) fn compact(
     let _turn = takes_turn
         .then(|| RowChangeLock::acquire(&top, &storage.sandbox, &job.commit_point))
         .transpose()?;
-    let files = listing::list(&[name], storage)?.files;
+    let mut listed = listing::list(&[name], storage)?;
+    listed.follow_commit_records(storage);
+    let files = listed.files;
+    let repeated = find_repeated_files(&files, job.runtime.thread_count());
     let kept = Kept::default();
     let mut datasets: BTreeMap<PathBuf, Vec<_>> = BTreeMap::new();
     for (parent, files) in find_small_files(directory, &top, files, job, &kept)? {
@@ -136,6 +140,11 @@ pub(super) fn compact(
             let parents: BTreeSet<_> = parents.filter(|path| path.starts_with(&root)).collect();
             for parent in parents {
                 Replacement::recover(parent, &storage.sandbox, &job.commit_point)?;
+            }
+        }
+        for (_, files) in &mut directories {
+            for (file, _) in files.extract_if(.., |(file, _)| repeated.contains(&file.name)) {
+                kept.add(&file, "another file has the same content, and would then count as data");
             }
         }
         directories.retain(|(_, files)| files.len() > 1);

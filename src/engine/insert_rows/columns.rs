@@ -36,8 +36,6 @@ struct Column {
     is_given: bool,
     /// Whether it is a TIMESTAMP, which has no time zone.
     is_local_time: bool,
-    /// Its first value with an offset other than zero, if it is one.
-    ignored_offset: Option<String>,
 }
 
 enum Builder {
@@ -71,13 +69,7 @@ impl Columns {
                 (_, DataType::LargeBinary) => Builder::Blob(LargeBinaryBuilder::new()),
                 _ => Builder::Plain(decoder()?),
             };
-            columns.push(Column {
-                builder,
-                len: 0,
-                is_given: false,
-                is_local_time,
-                ignored_offset: None,
-            });
+            columns.push(Column { builder, len: 0, is_given: false, is_local_time });
             fields.push(field);
         }
         let schema = Arc::new(Schema::new(fields));
@@ -106,12 +98,6 @@ impl Columns {
         given.map(|(_, (field, _))| field.name().as_str())
     }
 
-    /// The name of each TIMESTAMP column that has got a time with an offset, and that time.
-    pub(super) fn ignored_offsets(&self) -> impl Iterator<Item = (&str, &str)> {
-        let named = self.schema.fields().iter().zip(&self.columns);
-        named.filter_map(|(field, it)| Some((field.name().as_str(), it.ignored_offset.as_deref()?)))
-    }
-
     /// Converts at least one row.
     pub(super) fn convert(&mut self, rows: impl Iterator<Item: Serialize>) -> Result<RecordBatch> {
         let invalid = |message: String| Error::data(message).with_code(ErrorCode::DatatypeMismatch);
@@ -129,10 +115,18 @@ impl Columns {
             })
         });
         let arrays: Vec<ArrayRef> = arrays.collect::<Result<_>>()?;
-        for (column, values) in self.columns.iter_mut().zip(&arrays) {
-            if column.is_local_time && column.ignored_offset.is_none() {
-                let mut values = values.as_string::<i64>().iter().flatten();
-                column.ignored_offset = values.find(|it| has_offset(it)).map(str::to_string);
+        for ((column, field), values) in self.columns.iter().zip(self.schema.fields()).zip(&arrays)
+        {
+            if column.is_local_time
+                && let Some(time) =
+                    values.as_string::<i64>().iter().flatten().find(|it| has_offset(it))
+            {
+                let name = field.name();
+                return Err(invalid(format!(
+                    "cannot insert '{time}' into the TIMESTAMP column `{name}`: it would lose its UTC \
+                     offset"
+                ))
+                .hint("convert the times to UTC, or use a TIMESTAMPTZ column"));
             }
         }
         Ok(RecordBatch::try_new(self.schema(), arrays)?)

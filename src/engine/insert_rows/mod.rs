@@ -19,7 +19,6 @@ use datafusion::physical_plan::stream::RecordBatchReceiverStreamBuilder;
 use datafusion::physical_plan::streaming::PartitionStream;
 use serde::Serialize;
 use swath_common::error::{Error, Result};
-use swath_common::notes::NoteKind;
 use swath_common::units::quote_literal;
 use swath_sql::ast::build;
 use swath_sql::params::Params;
@@ -41,7 +40,7 @@ impl Session {
     /// The fields of a struct or a map are matched with the columns by name, and those of a tuple by
     /// position. A column that no row has gets its default; one that only some rows lack is NULL in
     /// those. Values are converted as INSERT converts their text, so dates can be strings. A time
-    /// with a UTC offset loses it in a `TIMESTAMP` column, with a note. A JSON column takes any value,
+    /// with a UTC offset other than zero needs a `TIMESTAMPTZ` column. A JSON column takes any value,
     /// as `serde_json` writes it.
     ///
     /// # Errors
@@ -66,16 +65,7 @@ impl Session {
         let sql = format!("INSERT INTO {target} BY NAME SELECT {} FROM {ROWS}", names.join(", "));
         let session = self.with_table(ROWS, spooled);
         let stream = session.query_stream(&sql, &Params::new(), &Handle::default());
-        let stream = stream.map_err(Error::without_place)?;
-        for (name, value) in columns.ignored_offsets() {
-            let message = format!(
-                "ignored the UTC offset of values such as {} in the TIMESTAMP column `{name}`; to \
-                 keep the instant, convert them to UTC or use a TIMESTAMPTZ column",
-                quote_literal(value)
-            );
-            stream.notes().add(NoteKind::Cast, message);
-        }
-        stream.collect_all()
+        stream.map_err(Error::without_place)?.collect_all()
     }
 
     fn spool<T: Serialize>(

@@ -21,9 +21,13 @@ pub(crate) trait PlannedLoad: Send + Sync {
 
 #[derive(Clone, Default)]
 pub(crate) enum Destination {
-    /// To the caller, or to an export. They keep the types of the query.
+    /// To the caller. They keep the types of the query.
     #[default]
     Result,
+    /// The same for an export.
+    Export,
+    /// To the statistics of SUMMARIZE, which shows a file as it is read.
+    Summary,
     /// To a new table, whose columns they define.
     NewTable,
     /// Nowhere: `information_schema` only lists its columns.
@@ -41,7 +45,13 @@ pub(crate) enum Destination {
 impl Destination {
     /// Whether the result is assigned to the columns of a table.
     pub(crate) fn is_table(&self) -> bool {
-        !matches!(self, Destination::Result | Destination::NewTable | Destination::ColumnList)
+        matches!(
+            self,
+            Destination::Table
+                | Destination::Merge(_)
+                | Destination::Copy(_)
+                | Destination::Load(_)
+        )
     }
 
     pub(crate) fn is_column_list(&self) -> bool {

@@ -85,6 +85,7 @@ impl Planner<'_> {
             let fields = writes.iter().flat_map(AssignedQuery::list_conversions_to_string);
             fields.for_each(|field| overrides.record_assignment(field));
         }
+        self.guard_against_doubts(&plan);
         match &self.inputs.inferred {
             Some(inputs) => Ok((inputs.review(plan, writes, self)?, types)),
             None => Ok((plan, types)),

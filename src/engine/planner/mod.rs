@@ -17,6 +17,7 @@ pub(super) mod column_use;
 mod compared_sources;
 mod constants;
 pub(super) mod definitions;
+mod dependence;
 pub(super) mod destination;
 pub(super) mod duckdb_metadata;
 mod dynamic_pruning;
@@ -164,6 +165,9 @@ pub(super) struct Planner<'a> {
     pub(super) overrides: Option<TypeOverrides>,
     /// Whether the binder checks each operation, to explain why the statement has failed.
     checks_operations: bool,
+    /// Whether the result of the statement goes to its caller, and not to a file or to another
+    /// statement.
+    pub(super) shows_result: bool,
     pub(super) views: MaterializedViews,
     /// The destination and the inputs of the query that was planned last.
     pub(super) destination: Destination,
@@ -191,6 +195,7 @@ impl<'a> Planner<'a> {
             ties: Ties::OfFirstGroups,
             overrides: None,
             checks_operations: false,
+            shows_result: false,
             views: MaterializedViews::default(),
             destination: Destination::default(),
             inputs: BoundInputs::default(),

@@ -118,6 +118,7 @@ impl Planner<'_> {
     ) -> Result<T> {
         let files = self.executor.files.clone();
         let checkpoint = self.executor.notes.checkpoint();
+        let query_count = self.executor.doubts.query_count();
         let read_count = self.inherited.read_set.as_ref().map_or(0, |reads| reads.datasets().len());
         loop {
             let _timer = self.executor.timer.run();
@@ -148,6 +149,7 @@ impl Planner<'_> {
             self.executor.timer.check()?;
             self.supply(need);
             self.executor.notes.restore(&checkpoint);
+            self.executor.doubts.truncate_queries(query_count);
             self.inputs.inferred = None;
             self.views.take_summaries();
             if let Some(reads) = &self.inherited.read_set {

@@ -90,6 +90,8 @@ pub(super) struct Attempts {
     files: FileSelection,
     streams: Arc<OpenStreams>,
     overrides: TypeOverrides,
+    #[cfg(feature = "databases")]
+    numeric_scales: swath_postgres::NumericScales,
     /// A note for each widened column, and the error that has widened the first.
     widened: Vec<FileNote>,
     first_mismatch: Option<Error>,
@@ -108,6 +110,8 @@ impl Attempts {
             started: Instant::now(),
             counts: HashMap::new(),
             overrides: TypeOverrides::default(),
+            #[cfg(feature = "databases")]
+            numeric_scales: swath_postgres::NumericScales::default(),
             widened: Vec::new(),
             first_mismatch: None,
             nanosecond_columns: Vec::new(),
@@ -151,6 +155,9 @@ impl Attempts {
         {
             self.nanosecond_columns.push(column.to_string());
             return self.count(Cause::LateNanoseconds);
+        }
+        if error.has_detail(&Detail::LargerScale) {
+            return self.count(Cause::NarrowType);
         }
         if error.has_detail(&Detail::FarTryCast) {
             return self.count(Cause::FarTimestamp);
@@ -246,11 +253,14 @@ impl Runner {
             started: attempts.started,
             remote: remote.for_statement(&attempts.statement.text, attempts.statement.index),
             files: attempts.files.clone(),
+            #[cfg(feature = "databases")]
+            snapshots: swath_postgres::Snapshots::new(attempts.numeric_scales.clone()),
             nanosecond_columns: attempts.nanosecond_columns.clone(),
             has_far_timestamps: attempts.counts.contains_key(&Cause::FarTimestamp),
             has_coarse_literals: attempts.counts.contains_key(&Cause::FineLiteral),
             ..Executor::new(runtime)
         };
+        executor.cancellation.commit_point.fail_on_doubts(&executor.doubts);
         let options = &runtime.engine().options;
         if options.has_fatal_notes {
             options.allowed_notes.iter().for_each(|kind| executor.notes.allow(*kind));
@@ -260,6 +270,7 @@ impl Runner {
         let mut planner = self.planner(executor);
         planner.ties = if runtime.settings().repeatable { Ties::All } else { Ties::OfFirstGroups };
         planner.overrides = Some(attempts.overrides.clone());
+        planner.shows_result = self.depth == 0 && cancellation.handle.output_file().is_none();
         planner
     }
 

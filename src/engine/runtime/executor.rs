@@ -10,9 +10,9 @@ use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::{ExecutionPlan, collect_partitioned, execute_stream};
-use futures::{StreamExt, TryFutureExt};
+use futures::{StreamExt, TryFutureExt, stream};
 use swath_common::error::{Error, Result};
-use swath_common::notes::Notes;
+use swath_common::notes::{DoubtCheck, Notes};
 use swath_common::relabel::relabel;
 use swath_common::scan_budget::ScanBudget;
 use swath_dataset::inspect::file_selection::FileSelection;
@@ -53,6 +53,7 @@ pub(crate) struct Executor {
     /// Where plans run.
     pub(crate) remote: Remote,
     pub(crate) notes: Notes,
+    pub(crate) doubts: DoubtCheck,
     /// Which files are inspected, and whether scans have confirmed their layouts.
     pub(crate) files: FileSelection,
     pub(crate) in_flight: InFlight,
@@ -90,6 +91,7 @@ impl Executor {
             started: std::time::Instant::now(),
             remote: Remote::default(),
             notes: Notes::default(),
+            doubts: DoubtCheck::default(),
             files: FileSelection::default(),
             in_flight: InFlight::default(),
             #[cfg(feature = "databases")]
@@ -137,12 +139,18 @@ impl Executor {
 
     fn start_plan(&self, plan: Arc<dyn ExecutionPlan>) -> Result<Batches> {
         let (plan, release) = self.prepare_to_run(plan)?;
+        self.doubts.check()?;
         let batches = execute_stream(Arc::clone(&plan), self.task_context(&plan))?;
+        // A scan can find a doubt at any time, also after the last row that it returns.
+        let doubts = self.doubts.clone();
         let batches = batches.map(move |batch| {
             let _held = &release;
-            batch.map_err(Error::from)
+            let batch = batch.map_err(Error::from)?;
+            doubts.check().map(|()| batch)
         });
-        Ok(batches.boxed())
+        let doubts = self.doubts.clone();
+        let end = std::iter::once_with(move || doubts.check().err().map(Err));
+        Ok(batches.chain(stream::iter(end.flatten())).boxed())
     }
 
     /// The rows of a plan that a statement writes. It starts when the first of them is needed.
@@ -176,6 +184,7 @@ impl Executor {
         progress: &RemoteProgress,
     ) -> Result<PlanRelease> {
         self.check_scan(physical)?;
+        self.doubts.start(&self.notes);
         announce_scans(physical, self);
         self.cancellation.handle.watch(Some(Running {
             plan: WatchedPlan::Live(Arc::clone(physical)),

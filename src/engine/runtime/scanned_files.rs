@@ -32,14 +32,24 @@ pub(super) fn find_unfinished_inputs(
 
 /// Whether the plan may return rows before it has read a value that does not fit an inferred type.
 pub(super) fn has_unproven_types(plan: &Arc<dyn ExecutionPlan>) -> bool {
-    find_scans(plan).into_iter().any(|(scan, consumption)| {
-        let is_typed = |file: &FilePlan| file.layout.format.capabilities().is_typed;
-        consumption != Consumption::Blocking && !files_of(scan).all(is_typed)
-    })
+    let is_typed = |file: &FilePlan| file.layout.format.capabilities().is_typed;
+    let mut nodes = list_nodes(plan);
+    nodes.retain(|(_, consumption)| *consumption != Consumption::Blocking);
+    #[cfg(feature = "databases")]
+    if nodes.iter().any(|(node, _)| swath_postgres::has_open_scales(node)) {
+        return true;
+    }
+    nodes.iter().filter_map(|(node, _)| as_scan(node)).any(|scan| !files_of(scan).all(is_typed))
 }
 
 fn find_scans(plan: &Arc<dyn ExecutionPlan>) -> Vec<(&FileScanConfig, Consumption)> {
-    let (mut found, mut pending) = (Vec::new(), vec![(plan, Consumption::Pipelined)]);
+    let nodes = list_nodes(plan).into_iter();
+    nodes.filter_map(|(node, consumption)| Some((as_scan(node)?, consumption))).collect()
+}
+
+fn list_nodes(plan: &Arc<dyn ExecutionPlan>) -> Vec<(&Arc<dyn ExecutionPlan>, Consumption)> {
+    let mut found = Vec::new();
+    let mut pending = vec![(plan, Consumption::Pipelined)];
     while let Some((node, above)) = pending.pop() {
         let consumption = match node.pipeline_behavior() {
             EmissionType::Final => Consumption::Blocking,
@@ -47,11 +57,13 @@ fn find_scans(plan: &Arc<dyn ExecutionPlan>) -> Vec<(&FileScanConfig, Consumptio
             _ => above,
         };
         pending.extend(node.children().into_iter().map(|child| (child, consumption)));
-        let source = node.downcast_ref::<DataSourceExec>().map(DataSourceExec::data_source);
-        let scan = source.and_then(|it| it.downcast_ref::<FileScanConfig>());
-        found.extend(scan.map(|scan| (scan, consumption)));
+        found.push((node, consumption));
     }
     found
+}
+
+fn as_scan(node: &Arc<dyn ExecutionPlan>) -> Option<&FileScanConfig> {
+    node.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref()
 }
 
 fn files_of(scan: &FileScanConfig) -> impl Iterator<Item = &FilePlan> {

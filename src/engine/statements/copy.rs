@@ -42,7 +42,7 @@ pub(super) async fn run_copy(
     #[cfg(feature = "delta")]
     target.configure_delta(planner.catalog.time_zone(), None);
     let keeps_record = keeps_record.transpose()?;
-    PlannedWrite::copy(planner, &copy.query, (target, Destination::Result), keeps_record, request)
+    PlannedWrite::copy(planner, &copy.query, (target, Destination::Export), keeps_record, request)
         .await?
         .run(planner)
         .await

@@ -72,7 +72,7 @@ pub(super) async fn table_has_rows(planner: &Planner<'_>, table: &dyn Table) -> 
 }
 
 /// A location without files has no rows.
-async fn has_matching_row(
+pub(super) async fn has_matching_row(
     planner: &Planner<'_>,
     table: &dyn Table,
     condition: Expr,

@@ -43,8 +43,7 @@ pub(super) async fn create_sequences(
     let (catalog, reference) = (planner.catalog, table_reference(&table.name)?);
     let schema = reference.schema().filter(|it| *it != HIDING_SCHEMA).unwrap_or(DEFAULT_SCHEMA);
     for column in &mut table.columns {
-        let options =
-            identity::take_identity(column, &|it| has_type(catalog, it), &planner.executor.notes)?;
+        let options = identity::take_identity(column, &|it| has_type(catalog, it))?;
         let Some(options) = options else { continue };
         let stem = format!("{}_{}_seq", reference.table(), normalize(&column.name));
         let stem = stem.replace('.', "_");

@@ -145,9 +145,16 @@ fn parse_definitions<'a>(
             continue;
         }
         let parsed = Statement::parse_all(origin.sql, &planner.executor.runtime);
-        for statement in parsed.map_err(|error| origin.explain(error))? {
-            match &statement.parsed {
-                SqlStatement::CreateTable(table) => tables.add(table),
+        for mut statement in parsed.map_err(|error| origin.explain(error))? {
+            match &mut statement.parsed {
+                SqlStatement::CreateTable(table) => {
+                    // DuckDB has checked them for the rows of the export.
+                    if table.remove_foreign_keys() {
+                        let message = format!("imported {} without its foreign keys", table.name);
+                        planner.executor.notes.add(NoteKind::NoEffect, message);
+                    }
+                    tables.add(table);
+                }
                 SqlStatement::Comment(_)
                 | SqlStatement::CreateIndex(_)
                 | SqlStatement::CreateMacro(_)

@@ -3,12 +3,12 @@
 //!
 //! ```text
 //! all rows of a loaded table     its entries: a load skips their files
-//! some rows of a loaded table    traces of its files: a load of one of them has a warning
+//! some rows of a loaded table    traces of its files: a load of one of them stops
 //! rows of plain files            traces of those files
 //! ```
 //!
 //! A directory or Delta table without entries gets no traces, so that an export has no record. Its
-//! first load has the warning in any case.
+//! first load compares the values of the new files with its rows.
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -80,7 +80,7 @@ impl Inheritance {
                 let location = table.locations.first().map(|it| format!("'{}'", shown(it)));
                 let name = location.unwrap_or_else(|| table.name.to_string());
                 let message = format!(
-                    "KEEP_LOAD_RECORD keeps the record of the first table, but not that of {name}; COPY INTO would load its files again"
+                    "KEEP_LOAD_RECORD keeps the record of the first table, but not that of {name}; COPY INTO needs the option ON_UNRECORDED for its files"
                 );
                 planner.executor.notes.add(NoteKind::Duplicate, message);
             }

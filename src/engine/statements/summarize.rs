@@ -7,6 +7,7 @@ use swath_sql::ast::Query;
 use swath_sql::ast::inspect::called_functions;
 use swath_sql::statement::{Statement as SqlStatement, summarize};
 
+use crate::planner::destination::Destination;
 use crate::planner::rebind::Planning;
 use crate::planner::{Bound, Planned, Planner, Request};
 
@@ -19,7 +20,7 @@ pub(super) async fn plan_summarize(
     request: Request<'_>,
 ) -> Result<Planned> {
     planner
-        .plan_with(&query.clone().into(), request, async |planner, bound| {
+        .plan_for(Destination::Summary, &query.clone().into(), request, async |planner, bound| {
             plan_summary_query(planner, bound).await
         })
         .await

@@ -17,6 +17,7 @@ use swath_dataset::partitions::hive_partitions;
 use swath_dataset::schema_merge::widen;
 use swath_formats::compression::Compression;
 use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::csv::dialect::TotalRows;
 use swath_formats::parquet;
 use swath_formats::source_file::SourceFile;
 use swath_output::commit::DirectoryChanges;
@@ -188,6 +189,7 @@ pub(crate) fn check_notation(path: &Path, dataset: &Dataset) -> Result<()> {
         ("timestampformat", specified.notation.timestamp_format.is_some()),
         ("skip", specified.skip_lines.is_some_and(|count| count > 0)),
         ("skip_footer", specified.skip_footer.is_some_and(|count| count > 0)),
+        ("totals", specified.totals == Some(TotalRows::Skip)),
         ("comment", specified.comment.flatten().is_some()),
         ("quote", specified.quote.is_some_and(|quote| quote != Some(b'"'))),
         ("escape", specified.escape.flatten().is_some_and(|escape| escape != b'"')),

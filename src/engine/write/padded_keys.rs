@@ -36,7 +36,25 @@ pub(super) async fn find_padded_keys(
     if existing.first_keys().any(|(key, value)| value.len() == "01".len() && gets_integers(&key))
         && let Some(stored) = target.open_joined(planner).await
     {
-        keys.extend(list_padded_keys(&stored).into_iter().filter(|key| gets_integers(key)));
+        let padded = list_padded_keys(&stored).into_iter().chain(list_code_keys(&stored));
+        keys.extend(padded.filter(|key| gets_integers(key)));
+    }
+    keys
+}
+
+/// The VARCHAR keys whose values all have two digits, in lowercase. The integer 6 belongs to
+/// `state=06`, or a write that replaces that partition would leave its rows behind.
+fn list_code_keys(dataset: &Dataset) -> Vec<String> {
+    let has_two_digits = |text: &str| matches!(text.as_bytes(), [b'0'..=b'9', b'0'..=b'9']);
+    let mut keys = Vec::new();
+    for (idx, key) in dataset.partitions.fields.iter().enumerate() {
+        let values = dataset.files.iter().map(|file| &file.partition_values[idx]);
+        let strings = Vec::from_iter(values.filter_map(|value| value.try_as_str().flatten()));
+        if strings.iter().any(|text| text.starts_with('0'))
+            && strings.into_iter().all(has_two_digits)
+        {
+            keys.push(key.name().to_lowercase());
+        }
     }
     keys
 }

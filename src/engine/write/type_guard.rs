@@ -159,7 +159,8 @@ pub(super) async fn check_path_keys(planner: &Planner<'_>, target: &Target) -> R
     let end = if target.directory.is_some() { "/" } else { "" };
     for (name, value) in keys_in(&format!("{}{end}", partition.unwrap_or_default())) {
         let Some(value) = value.filter(|value| !is_null_partition_word(value)) else { continue };
-        let given = Field::new(&name, infer_key_type(&value).unwrap_or(DataType::Utf8View), true);
+        let given =
+            Field::new(&name, infer_key_type(&name, &value).unwrap_or(DataType::Utf8View), true);
         let keys = [name];
         let fit = |stored: &Dataset| compare(&given, stored, &keys, target);
         let is_safe = |first: &Dataset| matches!(fit(first), Fit::Safe);
@@ -411,7 +412,7 @@ impl GuardedColumn {
                     return false;
                 }
                 passed.insert(text.to_string());
-                infer_key_type(text)
+                infer_key_type(self.stored.name(), text)
                     .and_then(|inferred| widen_without_strings(stored, &inferred))
                     .is_none()
             }),

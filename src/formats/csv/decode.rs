@@ -35,7 +35,7 @@ use super::reject::OnError;
 use super::simd::strings::ViewBuilder;
 use crate::convert::Drift;
 use crate::file_notation::FileReading;
-use crate::text::type_inference::{SeenNotation, is_code, wider_type};
+use crate::text::type_inference::{SeenNotation, StringOrder, is_code, wider_type};
 
 /// How one column of a dataset is read from text.
 #[derive(Debug, Clone, PartialEq)]
@@ -71,6 +71,9 @@ pub struct ColumnSpec {
     pub has_no_values: bool,
     /// The column is VARCHAR because its numbers may be strings, as `"9.5"` in JSON and `CAD 101`.
     pub has_quoted_numbers: bool,
+    /// Its strings that are numbers or dates, each with the positions of the struct fields that
+    /// lead to them. A list stands for its items.
+    pub string_orders: Vec<(Vec<usize>, StringOrder)>,
     /// Quoted numbers beyond the samples may be different spellings of one number.
     pub needs_all_spellings: bool,
     /// If the column is VARCHAR because its dates fit several orders, the options that set one.
@@ -101,6 +104,7 @@ impl ColumnSpec {
             majority: None,
             has_no_values: false,
             has_quoted_numbers: false,
+            string_orders: Vec::new(),
             needs_all_spellings: false,
             date_order_options: Vec::new(),
             is_typed_by_use: false,
@@ -196,6 +200,9 @@ impl ColumnSpec {
             && self.conversion == Conversion::default();
         if !is_usual && self.data_type != DataType::Utf8View {
             name += &format!("\n{:?} {} {:?}", self.order, self.guessed, self.conversion);
+        }
+        if self.conversion.text_formulas {
+            name += "\ntext formulas";
         }
         if !self.file_readings.is_empty() {
             name += &format!("\n{:?}", self.file_readings);
@@ -302,7 +309,11 @@ impl ColumnBuilder {
         // The fast path would take these for a part of the number, or of its quoting.
         let has_odd_units = (notation.units.iter().flat_map(|unit| unit.bytes()))
             .any(|byte| matches!(byte, b'0'..=b'9' | b'"' | b'\'' | b'\\'));
-        let has_rules = labels.is_some() || has_null_words || has_odd_units || is_narrow;
+        let has_rules = labels.is_some()
+            || has_null_words
+            || has_odd_units
+            || is_narrow
+            || spec.conversion.text_formulas;
         let local_zone = spec.local_zone().and_then(|zone| zone.parse().ok());
         ColumnBuilder {
             spec,
@@ -415,7 +426,13 @@ impl ColumnBuilder {
 
     /// Appends one value. An empty field is NULL, and so is `""` except as a VARCHAR or BLOB.
     #[inline]
-    pub fn push(&mut self, text: &[u8], quoted: bool) -> Result<(), ValueIssue> {
+    pub fn push(&mut self, mut text: &[u8], mut quoted: bool) -> Result<(), ValueIssue> {
+        if self.spec.conversion.text_formulas
+            && let Some(inner) = parse::strip_text_formula(text)
+        {
+            text = inner;
+            quoted = true;
+        }
         let is_text = matches!(self.values, Values::Text(_));
         if text.is_empty() && !(quoted && (is_text || self.spec.data_type.is_binary())) {
             self.push_null();

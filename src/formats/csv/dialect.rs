@@ -160,6 +160,8 @@ pub struct CsvOptions {
     pub skip_lines: Option<usize>,
     /// `skip_footer`: lines after the last row.
     pub skip_footer: Option<usize>,
+    /// `totals`: what to do with rows that add up others.
+    pub totals: Option<TotalRows>,
     /// `encoding`.
     pub encoding: Option<&'static Encoding>,
     /// `nullstr`: strings that are NULL in every column.
@@ -234,6 +236,15 @@ impl CsvOptions {
     pub(crate) fn takes_any_width(&self) -> bool {
         self.lenient || self.ragged != Ragged::Error
     }
+}
+
+/// What to do with the rows that are totals of others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TotalRows {
+    /// Skip all of them, and count them.
+    Skip,
+    /// Read them as data, even at the end of the file.
+    Keep,
 }
 
 /// What to do with a row that has too few or too many fields.

@@ -121,6 +121,8 @@ impl FileFormat for CsvFormat {
 pub struct CsvLayout {
     /// The delimiter, quoting and encoding.
     pub dialect: Dialect,
+    /// Whether the quote is an option, and not a guess.
+    pub is_quote_specified: bool,
     /// Offset of the first record in the decoded file.
     pub data_start: u64,
     /// The lines after `data_start` that are not rows.
@@ -227,6 +229,7 @@ fn complete_layout(
     if is_plain && (!is_small_object || reads_all || depth == Depth::Deep) {
         whole_file::resolve_footer(file, &mut sniffed)?;
     }
+    sniffed.notes.extend(sniffed.shape.report_totals(&file.name, &sniffed.names));
     // The rows of a sheet are not read by the CSV reader, which would find their totals.
     if is_plain && (reads_all || options.quotes_all_strings) {
         whole_file::find_late_totals(file, &mut sniffed, 0..u64::MAX)?;
@@ -255,6 +258,7 @@ fn complete_layout(
         columns,
         details: FormatDetails::Csv(CsvLayout {
             dialect: sniffed.dialect,
+            is_quote_specified: options.quote.is_some(),
             data_start: sniffed.data_start,
             shape: sniffed.shape,
             has_derived_names: sniffed.has_derived_names,
@@ -453,6 +457,7 @@ pub fn open(
         end,
         len_max: len.map(|len| len.saturating_sub(start)),
         dialect: csv.dialect.clone(),
+        is_quote_specified: csv.is_quote_specified,
         width: layout.columns.len(),
         shape: csv.shape.clone(),
         unseen,

@@ -18,10 +18,9 @@ use super::shape::totals::{TotalScan, Totals};
 use super::shape::{Excerpt, Shape};
 use super::sniff::sample::read_records;
 use crate::compression::Compression;
-use crate::part_names::has_own_name;
 use crate::source_file::SourceFile;
 
-/// The unit of work, which also bounds a search that can only produce a note.
+/// The unit of work, which also bounds the search after a slight suspicion.
 const CHUNK_LEN_BYTES: usize = 512 * 1024;
 /// The chunks that are in memory at once, for each thread and in all.
 const CHUNKS_PER_THREAD: usize = 4;
@@ -53,13 +52,19 @@ impl Replay {
         }
         let mut suspects = shape.suspects.clone();
         loop {
-            match self.read_totals(dialect, shape, &suspects)? {
-                None => suspects.columns.fill(true),
-                Some(totals) if totals.is_partial && totals.has_matches => {
-                    suspects.has_only_doubts = false;
-                }
-                Some(totals) => return Ok(Some(totals)),
+            let Some(totals) = self.read_totals(dialect, shape, &suspects)? else {
+                suspects.columns.fill(true);
+                continue;
+            };
+            if totals.is_own_output && shape.total_rows.is_none() {
+                return Ok(Some(totals));
             }
+            if totals.has_inner_sums && !suspects.needs_each_row {
+                suspects.needs_each_row = true;
+            } else if !totals.is_partial || totals.is_empty() {
+                return Ok(Some(totals));
+            }
+            suspects.has_only_doubts = false;
         }
     }
 
@@ -76,7 +81,9 @@ impl Replay {
         let (mut data, mut line_count) =
             open_decoded(&self.file, self.compression, dialect, self.start)?;
         let head_len = if suspects.has_doubts { CHUNK_LEN_BYTES } else { HEAD_LEN_BYTES };
-        let summarizer = Summarizer::new(dialect, shape, suspects, self.start + head_len as u64);
+        let head_end =
+            if suspects.needs_each_row { u64::MAX } else { self.start + head_len as u64 };
+        let summarizer = Summarizer::new(dialect, shape, suspects, head_end);
         let wanted_len = match suspects.has_only_doubts {
             true => CHUNK_LEN_BYTES,
             false => CHUNK_LEN_BYTES * CHUNKS_MAX.min(CHUNKS_PER_THREAD * thread_count()),
@@ -116,7 +123,6 @@ impl Replay {
             // The reader reports a record that is malformed or too long.
             if !truncated || suspects.has_only_doubts || kept_len > RECORD_LEN_MAX_BYTES {
                 let mut totals = scan.finish();
-                totals.is_own_output |= has_own_name(file_name);
                 totals.is_partial = truncated && suspects.has_only_doubts;
                 return Ok(Some(totals));
             }

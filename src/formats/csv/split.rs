@@ -25,9 +25,9 @@ use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 use swath_common::error::Result;
+use swath_common::notes::FileNote;
 
 use super::dialect::Dialect;
-use super::shape::late::LateTotals;
 use crate::source_file::{OpenFile, SourceFile};
 
 /// The first block is shorter, because most searches end in it.
@@ -84,8 +84,8 @@ pub struct Splits {
     transitions: Vec<OnceLock<Result<Transition>>>,
     /// The state at the first byte of each split, once it is known.
     states: Vec<OnceLock<State>>,
-    /// The totals of the file, once a task has met one that inspection did not see.
-    pub(super) late_totals: OnceLock<Result<LateTotals>>,
+    /// The doubt about the totals of the file, once a task has met one that inspection did not see.
+    pub(super) late_totals: OnceLock<Result<Option<FileNote>>>,
 }
 
 /// The split boundaries of a file, in a form that can be sent to executors.

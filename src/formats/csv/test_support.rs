@@ -85,6 +85,7 @@ pub(super) fn batches(text: &[u8], step: usize, end: u64, mode: ReadMode) -> (Ro
         end,
         len_max: Some(text.len() as u64),
         dialect: Dialect { strict: mode.ragged != Ragged::Fit, ..Dialect::default() },
+        is_quote_specified: false,
         width: 3,
         shape: Shape::default(),
         unseen: None,

@@ -9,7 +9,7 @@ use super::count_newlines;
 pub(super) use super::replay::Replay;
 use super::shape::Excerpt;
 use super::shape::footer::Footer;
-use super::shape::late::{LabelWatch, LateTotals};
+use super::shape::late::LabelWatch;
 use super::shape::tail::Tail;
 use super::sniff::Sniffed;
 use crate::compression::Compression;
@@ -32,7 +32,7 @@ pub(super) fn resolve_footer(file: &Arc<SourceFile>, sniffed: &mut Sniffed) -> R
     let mut text = vec![0; len.saturating_sub(offset) as usize];
     file.read_at(&mut text, offset)?;
     let excerpt = Excerpt { file_name: &file.name, text: &text, newline, offset, first_line: None };
-    let tail = Tail { excerpt, is_complete: offset == data_start, passed: 0, dialect, names };
+    let tail = Tail { excerpt, is_complete: offset == data_start, dialect, names };
     let data = Replay::new(file, Compression::None, data_start);
     let first_line =
         || (len <= COUNTED_LEN_MAX_BYTES).then(|| count_newlines(file, offset, newline) + 1);
@@ -40,15 +40,15 @@ pub(super) fn resolve_footer(file: &Arc<SourceFile>, sniffed: &mut Sniffed) -> R
     Ok(())
 }
 
-/// Checks the totals of a seekable file if a part of it may have one. This keeps their labels out
-/// of the samples for types, and lets the result be cached with the layout.
+/// Checks the totals of a seekable file if a part of it may have one. This lets the result be
+/// cached with the layout.
 pub(super) fn find_late_totals(
     file: &Arc<SourceFile>,
     sniffed: &mut Sniffed,
     part: Range<u64>,
 ) -> Result<()> {
     let Sniffed { dialect, names, shape, data_start, notes, .. } = sniffed;
-    let end = part.end.min(shape.data_end.unwrap_or(file.identity.len));
+    let end = part.end.min(shape.footer.offset().unwrap_or(file.identity.len));
     let (mut start, newline) = (part.start.max(*data_start), dialect.newline);
     let mut watch = LabelWatch::new(dialect, names.len(), shape);
     while start + 1 < end && shape.may_have_late_totals() {
@@ -64,12 +64,9 @@ pub(super) fn find_late_totals(
             shape.suspects = suspects;
             let data = Replay::new(file, Compression::None, *data_start);
             let totals = data.check_totals(dialect, shape)?.unwrap_or_default();
-            let offset = start + first as u64 + 1;
-            let excerpt =
-                Excerpt { file_name: &file.name, text, newline, offset, first_line: None };
-            let late = LateTotals::new(totals, shape, &excerpt, dialect, names);
-            late.apply(shape);
-            notes.extend(late.note);
+            shape.add_totals(totals);
+            shape.has_checked_totals = true;
+            notes.extend(shape.report_totals(&file.name, names));
         }
         start += (first + len).max(1) as u64;
     }

@@ -25,6 +25,8 @@ pub(super) enum Value<'a> {
 pub(super) struct ColumnCells {
     pub(super) has_percentages: bool,
     pub(super) has_numbers: bool,
+    /// Some number is too large to be a share of a whole.
+    pub(super) has_large_numbers: bool,
     has_durations: bool,
     /// The decimal separator that the user specified.
     decimal: Option<u8>,
@@ -38,6 +40,10 @@ impl ColumnCells {
         for (idx, cell) in data_cells(sheet, layout) {
             columns[idx].has_percentages |= cell.kind == Kind::Percent;
             columns[idx].has_numbers |= cell.kind.is_number();
+            if cell.kind == Kind::Number && !columns[idx].has_large_numbers {
+                let number = sheet.strings.text(cell).parse::<f64>();
+                columns[idx].has_large_numbers = number.is_ok_and(|it| it.abs() > 1.0);
+            }
         }
         // A total that is a duration counts too, although its row is skipped.
         for cell in sheet.cells_in_rows(layout.rows.first().map_or(0, |run| run.start), u32::MAX) {
@@ -51,7 +57,7 @@ impl ColumnCells {
 
     /// Among percentages, the text `40%` is 0.4. Among durations, the text `30:15` is one too.
     pub(super) fn value<'a>(&self, cell: &Cell, strings: &'a Strings) -> Value<'a> {
-        let text = strings.unpadded(cell);
+        let text = strings.text(cell);
         match cell.kind {
             Kind::Text if self.has_percentages && text.contains('%') => {
                 let fraction = parse_percentage(text, self.decimal);
@@ -63,7 +69,8 @@ impl ColumnCells {
                 Value::Typed(Kind::Duration, text.into())
             }
             Kind::Time if self.has_durations => Value::Typed(Kind::Duration, text.into()),
-            Kind::Text => Value::Text(text),
+            // Leading zeros make a number a code, as they do in a CSV field.
+            Kind::Text | Kind::Padded => Value::Text(text),
             kind => Value::Typed(kind, text.into()),
         }
     }

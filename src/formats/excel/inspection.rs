@@ -3,17 +3,19 @@
 
 use std::sync::Arc;
 
-use swath_common::error::{Error, Place, Result};
-use swath_common::notes::{FileNote, NoteKind, NoteTag};
+use swath_common::error::{Error, Place, Result, Suits};
+use swath_common::notes::{Doubt, Doubted, FileNote, NoteKind, NoteTag};
 use swath_common::units::quote_literal;
 use swath_common::values::parse::Notation;
 
-use super::cells::{Cell, Kind};
+use super::cells::Kind;
 use super::column::{ColumnCells, Value, data_cells};
 use super::outline::{Table, find_table};
 use super::sheet::Sheet;
 use super::workbook::Workbook;
-use super::{ExcelOptions, SHEET_COLUMN, SheetChoice, SheetLayout, merged, other_tables};
+use super::{
+    ExcelOptions, SHEET_COLUMN, SheetChoice, SheetLayout, merged, other_tables, uncomputed,
+};
 use crate::compression::Compression;
 use crate::csv::dialect::CsvOptions;
 use crate::source_file::SourceFile;
@@ -126,35 +128,32 @@ fn inspect_sheet(
     let mut sheet = Sheet::read(&mut workbook, &file.name, &name, &options.excel, true)?;
     drop(workbook);
     notes.extend(report_other_sheets(&sheet, &others));
-    sheet.report_formulas(notes);
     notes.extend(sheet.report_early_dates());
     let earlier_count = notes.len();
     let Table { names, rows, columns, later_header } = find_table(&sheet, options, notes)?;
-    let layout = SheetLayout {
+    let mut layout = SheetLayout {
         options: ExcelOptions { sheet: Some(SheetChoice::Name(name)), ..options.excel.clone() },
         rows,
         columns,
+        filled_columns: Vec::new(),
         decimal: options.csv.notation.given_decimal(),
         on_error: options.csv.on_error,
         more: Vec::new(),
         sheet_position: None,
     };
-    if let Some(first) = layout.rows.first().filter(|_| options.csv.skip_lines.is_none()) {
-        notes.extend(other_tables::report_skipped(&sheet, first.start));
-    }
+    let has_detected_titles = options.csv.skip_lines.is_none();
     if sheet.written.is_none()
-        && let Some(note) = report_other_tables(&sheet, &layout, later_header)
+        && let Some(note) =
+            other_tables::report(&sheet, &layout, &names, later_header, has_detected_titles)
     {
         // The range of each table is a better hint than the header of one.
         let own = notes.split_off(earlier_count);
         notes.extend(own.into_iter().filter(|it| it.tag != Some(NoteTag::OtherRange)));
         notes.push(note);
     }
-    if options.excel.fills_merged {
-        merged::fill(&mut sheet, &layout)?;
-    } else {
-        notes.extend(merged::report(&sheet, &layout, &names));
-    }
+    notes.extend(uncomputed::report(&sheet, &layout, &names, &options.csv));
+    merged::resolve(&mut sheet, &mut layout, &names, notes)?;
+    merged::forget_filled_fields(&layout, &names, &mut notes[earlier_count..]);
     let evidence = gather_evidence(&sheet, &layout, &names, &options.csv, notes);
     file.sheet_cache.put(&layout, sheet);
     Ok((names.into_iter().zip(evidence).collect(), layout))
@@ -168,25 +167,6 @@ fn report_other_sheets(sheet: &Sheet, others: &[String]) -> Option<FileNote> {
         names.first()?
     );
     Some(FileNote { tag: Some(NoteTag::OtherSheets), ..sheet.note(NoteKind::Layout, &message) })
-}
-
-/// Reports the data rows that seem to belong to another table. Those up to `later_header` have a
-/// note of their own, unless they are a table too.
-fn report_other_tables(
-    sheet: &Sheet,
-    layout: &SheetLayout,
-    later_header: Option<u32>,
-) -> Option<FileNote> {
-    let (first, last) = layout.rows.first().zip(layout.rows.last())?;
-    let cells = sheet.cells_in_rows(first.start, last.end - 1);
-    let rows: Vec<&[Cell]> = cells.chunk_by(|a, b| a.position.0 == b.position.0).collect();
-    let top = later_header.unwrap_or(0);
-    let (above, below) = rows.split_at(rows.partition_point(|row| row[0].position.0 <= top));
-    let has_values = |row: &&&[Cell]| row.iter().any(|cell| cell.kind != Kind::Text);
-    match later_header.is_some() && above.iter().filter(has_values).count() < 2 {
-        true => other_tables::report(sheet, layout, below, top),
-        false => other_tables::report(sheet, layout, &rows, 0),
-    }
 }
 
 fn gather_evidence(
@@ -232,9 +212,7 @@ fn gather_evidence(
 
 fn observe_typed(evidence: &mut Evidence, kind: Kind, text: &str) {
     match kind {
-        Kind::Number | Kind::Percent | Kind::Padded => {
-            evidence.observe_typed_number(text, kind == Kind::Padded);
-        }
+        Kind::Number | Kind::Percent | Kind::Padded => evidence.observe_typed_number(text),
         Kind::Date => evidence.observe_typed_date(text),
         Kind::Duration => evidence.observe_duration(),
         // These are the same in every notation.
@@ -253,10 +231,19 @@ fn report_scale(
         format!(
             "has percentage cells in `{name}`, so the column holds fractions: 5% is read as 0.05"
         )
+    } else if column.has_numbers && has_text && !column.has_large_numbers {
+        let doubt = Doubt::new(Doubted::Contents)
+            .with_advice("if the numbers are fractions, format their cells as percentages")
+            .with_options("to read all cells as text", &[("all_varchar", "true")], Suits::AllFiles);
+        let message = format!(
+            "has percentages as text in `{name}`, beside numbers that may be fractions or \
+             percentages"
+        );
+        return Some(sheet.doubt(NoteKind::Dialect, doubt, &message).about([name]));
     } else if column.has_numbers && has_text {
         format!(
             "has numbers and percentages as text in `{name}`: '5%' is read as 5, and the numbers \
-             as they are stored, which may be on another scale"
+             as they are stored"
         )
     } else {
         return None;

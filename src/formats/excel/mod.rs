@@ -24,6 +24,8 @@ mod inspection;
 #[cfg(feature = "excel")]
 mod merged;
 #[cfg(feature = "excel")]
+mod merged_role;
+#[cfg(feature = "excel")]
 mod metadata;
 #[cfg(feature = "excel")]
 mod number_format;
@@ -38,6 +40,8 @@ mod reader;
 mod sheet;
 #[cfg(feature = "excel")]
 pub(super) mod sheet_cache;
+#[cfg(feature = "excel")]
+mod uncomputed;
 #[cfg(feature = "excel")]
 mod workbook;
 #[cfg(feature = "excel")]
@@ -83,8 +87,7 @@ pub struct ExcelOptions {
     /// The name of a column that is added for the name of the sheet.
     pub sheet_column: Option<String>,
     pub range: Option<CellRange>,
-    /// Every cell of a merged range gets its value, not only the first.
-    pub fills_merged: bool,
+    pub fill_merged: MergedFill,
     /// The first empty row after the first row of data ends the table.
     pub stops_at_empty: bool,
 }
@@ -96,6 +99,18 @@ pub enum SheetChoice {
     /// Counted from 1.
     Position(usize),
     /// All visible sheets that have values.
+    All,
+}
+
+/// The value of the `fill_merged` option: which merged ranges repeat their value.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MergedFill {
+    /// Labels fill each of their rows.
+    #[default]
+    Labels,
+    /// The ranges in the columns with these names fill each of their rows.
+    Columns(Vec<String>),
+    /// Every range fills all of its rows and columns.
     All,
 }
 
@@ -116,6 +131,8 @@ pub struct SheetLayout {
     rows: Vec<Range<u32>>,
     /// The columns of the sheet that are the columns of the table.
     columns: Range<u32>,
+    /// Those of them in which merged ranges repeat their value, in ascending order.
+    filled_columns: Vec<u32>,
     /// The decimal separator of text cells, if the user specified one.
     decimal: Option<u8>,
     pub on_error: OnError,
@@ -126,6 +143,12 @@ pub struct SheetLayout {
 }
 
 impl SheetLayout {
+    #[cfg(feature = "excel")]
+    fn is_data_row(&self, row: u32) -> bool {
+        let run = self.rows.get(self.rows.partition_point(|run| run.end <= row));
+        run.is_some_and(|run| run.contains(&row))
+    }
+
     pub fn sheet_name(&self) -> Option<&str> {
         match &self.options.sheet {
             Some(SheetChoice::Name(name)) => Some(name),

@@ -19,7 +19,7 @@ use super::range::CellRange;
 use super::sheet::Sheet;
 use crate::FormatOptions;
 use crate::compression::Compression;
-use crate::csv::dialect::CsvOptions;
+use crate::csv::dialect::{CsvOptions, TotalRows};
 use crate::csv::shape::row_filter::Skipped;
 use crate::csv::{self, CsvLayout, Depth};
 use crate::source_file::SourceFile;
@@ -78,8 +78,7 @@ pub(super) fn find_table(
     let csv = layout.csv().ok_or_else(|| Error::internal("a sheet was not inspected as CSV"))?;
     let for_sheet = |hint: &Hint| Hint {
         purpose: hint.purpose.clone(),
-        options: hint.options.as_deref().map(restore_breaks),
-        filter: hint.filter.as_deref().map(restore_breaks),
+        options: restore_breaks(&hint.options),
         sheet: Some(sheet.name.clone()),
     };
     for mut note in layout.notes.iter().cloned() {
@@ -88,10 +87,6 @@ pub(super) fn find_table(
         note.message = reword(&note.message);
         note.columns = note.columns.iter().map(|name| restore_breaks(name)).collect();
         note.hints = note.hints.iter().map(for_sheet).collect();
-        // The name of a sheet is no value of `filename`.
-        if place != sheet.file_name {
-            note.totals = None;
-        }
         notes.push(note);
     }
     let names: Vec<String> = layout.columns.iter().map(|it| restore_breaks(&it.name)).collect();
@@ -99,8 +94,10 @@ pub(super) fn find_table(
     let columns = first_column..first_column.saturating_add(names.len() as u32);
     let mut rows = match written.map(|it| u32::from(it.has_header)..it.row_count) {
         _ if names.is_empty() => Vec::new(),
-        Some(rows) => Vec::from_iter((!rows.is_empty()).then_some(rows)),
-        None => find_rows(&place, bounds, &text, csv, notes),
+        Some(rows) if options.csv.totals != Some(TotalRows::Skip) => {
+            Vec::from_iter((!rows.is_empty()).then_some(rows))
+        }
+        _ => find_rows(&place, bounds, &text, csv, notes),
     };
     if options.excel.stops_at_empty
         && let Some(start) = rows.first().map(|run| run.start)
@@ -200,6 +197,7 @@ fn as_csv(given: &CsvOptions) -> CsvOptions {
         header: given.header,
         skip_lines: given.skip_lines,
         skip_footer: given.skip_footer,
+        totals: given.totals,
         null_words: given.null_words,
         names: given.names,
         names_without_header: given.names_without_header,

@@ -16,9 +16,8 @@ use datafusion::arrow::compute::{
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
 use swath_common::error::{Error, Place, Result, TypeMismatch};
-use swath_common::notes::{Counts, FileNote, NoteKind, Notes};
+use swath_common::notes::{Counts, NoteKind, Notes};
 use swath_common::units::quote_literal;
-use swath_common::values::parse::LeadingZeros;
 use swath_common::values::parse::{Conversion, DateOrder, format_options};
 
 use super::cells::{Cell, Kind};
@@ -102,10 +101,9 @@ pub(super) fn read_sheet(
     let options = &details.options;
     let mut workbook = Workbook::open(file, compression, false)?;
     let (name, _) = workbook.choose_sheet(options.sheet.as_ref())?;
-    let mut sheet = Sheet::read(&mut workbook, &file.name, &name, options, options.fills_merged)?;
-    if options.fills_merged {
-        merged::fill(&mut sheet, details)?;
-    }
+    let needs_merged = !details.filled_columns.is_empty();
+    let mut sheet = Sheet::read(&mut workbook, &file.name, &name, options, needs_merged)?;
+    merged::fill(&mut sheet, details)?;
     Ok(sheet)
 }
 
@@ -195,8 +193,6 @@ struct Decoder {
     cells: ColumnCells,
     text: ColumnBuilder,
     typed: ColumnBuilder,
-    /// The first cell of the column that lost its leading zeros.
-    padded: Option<Cell>,
 }
 
 impl Decoder {
@@ -212,7 +208,7 @@ impl Decoder {
             ..ColumnSpec::new(spec.name.clone(), spec.data_type.clone())
         };
         let [text, typed] = [spec.clone(), plain].map(|it| ColumnBuilder::for_reader(it, on_error));
-        Decoder { column, cells, text, typed, padded: None }
+        Decoder { column, cells, text, typed }
     }
 
     /// Appends a cell. If it does not fit the type of the column, appends NULL and returns false.
@@ -220,9 +216,8 @@ impl Decoder {
         let (mut has_text, mut has_typed) = (false, false);
         match cell.map(|cell| self.choose_reading(cell, sheet)) {
             Some(Value::Text(text)) => has_text = self.text.push(text.as_bytes(), true).is_ok(),
-            Some(Value::Typed(kind, text)) => {
+            Some(Value::Typed(_, text)) => {
                 has_typed = self.typed.push(text.as_bytes(), false).is_ok();
-                self.padded = self.padded.or(cell.copied().filter(|_| kind == Kind::Padded));
             }
             Some(Value::Unreadable) | None => {}
         }
@@ -259,7 +254,8 @@ impl Decoder {
         sheet: &Sheet,
         notes: &Notes,
     ) -> std::result::Result<ArrayRef, ArrowError> {
-        self.report(sheet, notes);
+        self.text.report_changed_values(&sheet.file_name, notes);
+        self.typed.report_changed_values(&sheet.file_name, notes);
         let (text, typed) = (self.text.finish()?, self.typed.finish()?);
         if typed.null_count() == typed.len() {
             Ok(text)
@@ -267,26 +263,6 @@ impl Decoder {
             Ok(typed)
         } else {
             zip(&is_not_null(&typed)?, &typed, &text)
-        }
-    }
-
-    /// Reports the values that were read as NULL, rounded or read without their leading zeros.
-    fn report(&mut self, sheet: &Sheet, notes: &Notes) {
-        let (file, spec) = (&sheet.file_name, self.text.spec().clone());
-        let (name, type_name) = (&spec.name, spec.type_name());
-        self.text.report_changed_values(file, notes);
-        self.typed.report_changed_values(file, notes);
-        if let Some(cell) = self
-            .padded
-            .filter(|_| spec.guessed || spec.conversion.leading_zeros != LeadingZeros::Accept)
-        {
-            let message = format!(
-                "`{name}` is read as {type_name}, without the leading zeros that the sheet \
-                 shows, as in {}; to keep them: types => {{{}: 'VARCHAR'}}",
-                quote_literal(sheet.strings.text(&cell)),
-                quote_literal(name)
-            );
-            notes.add_file_note(&FileNote::new(NoteKind::Dialect, message).named(file));
         }
     }
 }

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use calamine::DataRef;
 use swath_common::error::Result;
-use swath_common::notes::{FileNote, NoteKind, NoteTag};
-use swath_common::units::{format_counted, quote_literal};
+use swath_common::notes::{Doubt, FileNote, NoteKind};
+use swath_common::units::quote_literal;
 
 use super::ExcelOptions;
 use super::cells::{Cell, Kind, Strings};
@@ -29,17 +29,10 @@ pub(super) struct Sheet {
     pub(super) total_rows: Vec<u32>,
     /// Set if swath wrote the sheet, and no rows have been added or removed since.
     pub(super) written: Option<WrittenTable>,
-    formulas: Formulas,
+    /// The selected formulas that have no stored result, sorted by position.
+    pub(super) uncomputed: Vec<Position>,
     /// The first selected date that is stored as a negative number of days since 1900.
     early_date: Option<Position>,
-}
-
-/// The selected formulas whose stored result is missing or doubtful.
-#[derive(Default)]
-struct Formulas {
-    uncomputed: Vec<Position>,
-    /// Those stored as 0 in a workbook that asks to be recalculated.
-    zeros: Vec<Position>,
 }
 
 impl Sheet {
@@ -55,16 +48,19 @@ impl Sheet {
         let is_selected = |position| options.range.is_none_or(|range| range.contains(position));
         let origins: HashSet<Position> = metadata.merged.iter().map(CellRange::first).collect();
         let (mut strings, mut cells) = (Strings::default(), Vec::<Cell>::new());
-        let mut formulas = Formulas { uncomputed: metadata.uncomputed.clone(), zeros: Vec::new() };
-        let (doubts_zeros, mut has_results) = (workbook.asks_for_recalculation, false);
+        let mut uncomputed = metadata.uncomputed.clone();
+        let mut zeros = Vec::new();
+        let mut computed_columns = HashSet::new();
+        let doubts_zeros = workbook.asks_for_recalculation;
         let (mut early_date, mut total_rows) = (None, Vec::new());
         workbook.visit_cells(name, |parsed| {
             let (position, value) = (parsed.cell.get_position(), parsed.cell.get_value());
             match value {
                 _ if !parsed.is_formula => {}
-                DataRef::Empty => formulas.uncomputed.push(position),
-                _ if doubts_zeros && is_zero(value) => formulas.zeros.push(position),
-                _ => has_results = true,
+                DataRef::Empty => uncomputed.push(position),
+                _ if !doubts_zeros => {}
+                _ if is_zero(value) => zeros.push(position),
+                _ => _ = computed_columns.insert(position.1),
             }
             total_rows.extend((parsed.is_total && is_selected(position)).then_some(position.0));
             if is_selected(position) || origins.contains(&position) {
@@ -84,19 +80,21 @@ impl Sheet {
             cells.sort_by_key(|cell| cell.position);
             cells.dedup_by_key(|cell| cell.position);
         }
-        // A writer that computes nothing stores 0 as the result of every formula.
-        if !has_results && !formulas.zeros.is_empty() {
-            formulas.zeros.sort_unstable();
-            cells.retain(|cell| formulas.zeros.binary_search(&cell.position).is_err());
-            formulas.uncomputed.append(&mut formulas.zeros);
+        // A writer that computes nothing stores 0 as the result of every formula. Among other
+        // results in its column, 0 is a result too.
+        zeros.retain(|(_, column)| !computed_columns.contains(column));
+        if !zeros.is_empty() {
+            zeros.sort_unstable();
+            cells.retain(|cell| zeros.binary_search(&cell.position).is_err());
+            uncomputed.append(&mut zeros);
         }
+        uncomputed.retain(|position| is_selected(*position));
+        uncomputed.sort_unstable();
         let with_value = |range: &CellRange| Some((*range, *find_cell(&cells, range.first())?));
         let merged = metadata.merged.iter().filter_map(with_value).collect();
         if options.range.is_some() {
             cells.retain(|cell| is_selected(cell.position));
         }
-        formulas.uncomputed.retain(|position| is_selected(*position));
-        formulas.zeros.retain(|position| is_selected(*position));
         total_rows.sort_unstable();
         total_rows.dedup();
         let filled_row_count = cells.last().map_or(0, |cell| cell.position.0 + 1);
@@ -112,7 +110,7 @@ impl Sheet {
             merged,
             total_rows,
             written,
-            formulas,
+            uncomputed,
             early_date,
         })
     }
@@ -159,36 +157,20 @@ impl Sheet {
         FileNote::new(kind, format!("{}: sheet {sheet} {predicate}", self.file_name))
     }
 
-    /// A note about rows that may not be data. They make columns VARCHAR, so type errors show it.
+    /// The same for a doubt.
     #[track_caller]
-    pub(super) fn range_note(&self, predicate: &str) -> FileNote {
-        FileNote { tag: Some(NoteTag::OtherRange), ..self.note(NoteKind::Layout, predicate) }
+    pub(super) fn doubt(&self, kind: NoteKind, doubt: Doubt, predicate: &str) -> FileNote {
+        let message = format!("sheet {} {predicate}", quote_literal(&self.name));
+        FileNote::doubting(kind, doubt, message).named(&self.file_name)
     }
 
     pub(super) fn report_early_dates(&self) -> Option<FileNote> {
         let message = format!(
             "has dates before 1900 (first in cell {}), which Excel does not support; they are read \
-             as LibreOffice writes them, so those that XlsxWriter wrote are one day early",
+             as LibreOffice shows them",
             cell_name(self.early_date?)
         );
         Some(self.note(NoteKind::DateOrder, &message))
-    }
-
-    pub(super) fn report_formulas(&self, notes: &mut Vec<FileNote>) {
-        let cases = [
-            (&self.formulas.uncomputed, "without a stored result, read as NULL"),
-            (&self.formulas.zeros, "stored as 0, which may not be the result"),
-        ];
-        for (positions, problem) in cases {
-            let Some(first) = positions.iter().min() else { continue };
-            let message = format!(
-                "has {} {problem} (first in cell {}); to compute them, open the workbook in a \
-                 spreadsheet program, recalculate it and save it",
-                format_counted(positions.len() as u64, "formula"),
-                cell_name(*first)
-            );
-            notes.push(self.note(NoteKind::NullWord, &message));
-        }
     }
 }
 

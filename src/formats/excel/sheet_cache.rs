@@ -63,6 +63,7 @@ mod tests {
 
     use super::*;
     use crate::compression::Compression;
+    use crate::excel::MergedFill;
     use crate::excel::inspection::inspect;
     use crate::excel::reader::read_sheet;
     use crate::source_file::SourceFile;
@@ -77,9 +78,9 @@ mod tests {
         sheet.write_column(1, 1, [1.5, 7.0, 4.0]).expect("written");
         let bytes = book.save_to_buffer().expect("saved");
         let file = SourceFile::from_bytes("a.xlsx".into(), bytes.into());
-        for (fills_merged, cell_count) in [(false, 6), (true, 8)] {
+        for (fill, cell_count) in [(MergedFill::Columns(Vec::new()), 6), (MergedFill::Labels, 8)] {
             let mut options = FormatOptions::default();
-            options.excel.fills_merged = fills_merged;
+            options.excel.fill_merged = fill;
             let layout = inspect(&file, Compression::None, &options).expect("a workbook");
             let FormatDetails::Excel(details) = &layout.details else { panic!("no sheet") };
             let other = SheetLayout { columns: 0..1, ..details.clone() };

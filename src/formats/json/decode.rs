@@ -457,7 +457,7 @@ impl ObjectDecoder {
         Target::Late(self.path.as_ref().map_or(key.into(), |path| format!("{path}.{key}").into()))
     }
 
-    /// Finds the value for each decoder in an object. The last of duplicate keys wins.
+    /// Finds the value for each decoder in an object. The first of duplicate keys wins.
     #[inline]
     pub(super) fn locate(&mut self, object: Value<'_>, records: &Records, context: &mut Context) {
         let mut previous = None;
@@ -492,9 +492,12 @@ impl ObjectDecoder {
                 }
                 Target::Late(_) => {}
                 Target::Decode(idx) | Target::DecodeRespelled(idx) => {
-                    if std::mem::replace(&mut self.slots[*idx], value.index() + 1) != 0 {
+                    if self.slots[*idx] != 0 {
                         count(Event::DuplicateKey, &self.decoders[*idx].path);
-                    } else if matches!(target, Target::DecodeRespelled(_)) {
+                        continue;
+                    }
+                    self.slots[*idx] = value.index() + 1;
+                    if matches!(target, Target::DecodeRespelled(_)) {
                         count(Event::RespelledKey, &self.decoders[*idx].path);
                     }
                 }

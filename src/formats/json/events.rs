@@ -65,7 +65,7 @@ impl Events {
             let (kind, subject) = match event {
                 Event::DuplicateKey => (
                     NoteKind::Renamed,
-                    format!("`{path}` appears twice in an object; using the last value"),
+                    format!("`{path}` appears twice in an object; using the first value"),
                 ),
                 Event::RespelledKey => (
                     NoteKind::Renamed,

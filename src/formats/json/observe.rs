@@ -265,6 +265,8 @@ enum Shortcut {
     ShortNumbers,
     /// ISO dates or timestamps in a form that was seen before.
     IsoStrings,
+    /// Strings that spell numbers of a length that was seen before.
+    NumberStrings,
     AllStrings,
 }
 
@@ -286,6 +288,7 @@ impl ScalarObserver {
                                     .is_some_and(|(_, rounded)| !rounded))
                 })
             }
+            (Shortcut::NumberStrings, Kind::String) => self.evidence.has_number_string_like(text),
             (Shortcut::IsoStrings, Kind::String) => {
                 iso_form(text, notation).is_some_and(|form| self.iso_forms.contains(&form))
             }
@@ -342,6 +345,9 @@ impl ScalarObserver {
                 if decision.order == DateOrder::Iso && !has_format =>
             {
                 Shortcut::IsoStrings
+            }
+            DataType::Utf8View if self.evidence.has_only_number_strings() => {
+                Shortcut::NumberStrings
             }
             DataType::Utf8View if self.has_strings && !decision.ambiguous_order => {
                 Shortcut::AllStrings

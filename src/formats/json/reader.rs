@@ -168,7 +168,7 @@ impl JsonReader {
             return Ok(None);
         }
         if let Some(verifier) = &self.verifier {
-            // Of a key that appears twice, the verifier has seen only the last value.
+            // Of a key that appears twice, the verifier has seen only the first value.
             if self.columns.key_count() > self.key_count || self.context.events.has_duplicate_keys()
             {
                 return Err(unconfirmed());

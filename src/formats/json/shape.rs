@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use swath_common::logical_type::LogicalType;
 use swath_common::values::parse::DateOrder;
 
-use crate::text::type_inference::Evidence;
+use crate::text::type_inference::{Evidence, StringOrder};
 
 /// Nested objects with more distinct keys are maps, such as from identifiers to values.
 pub(super) const FIELDS_MAX: usize = 2000;
@@ -115,6 +115,7 @@ impl Shape {
         has_same_items
             && has_same_members
             && (self.is_opaque, self.has_strings) == (merged.is_opaque, merged.has_strings)
+            && (!self.has_strings || self.evidence.string_order() == merged.evidence.string_order())
             // Nested strings are VARCHAR whatever they spell.
             && (is_in_nested_column && self.has_strings
                 || is_decided_alike(&self.evidence, &merged.evidence))
@@ -146,6 +147,28 @@ impl Shape {
                 LogicalType::new_struct(fields.map(|(name, shape)| (name, shape.logical_type())))
             }
             Form::Json => Some(LogicalType::Json),
+        }
+    }
+
+    /// The parts of [`Shape::data_type`] whose strings are numbers or dates, each with the
+    /// positions of the fields that lead to it.
+    pub fn string_orders(&self) -> Vec<(Vec<usize>, StringOrder)> {
+        match self.form() {
+            Form::Scalar if self.scalar_type().is_string() => {
+                Vec::from_iter(self.evidence.string_order().map(|order| (Vec::new(), order)))
+            }
+            Form::List(item) => item.string_orders(),
+            Form::Struct(members) => {
+                let mut all = Vec::new();
+                for (position, (_, shape)) in struct_fields(members).iter().enumerate() {
+                    for (mut path, order) in shape.string_orders() {
+                        path.insert(0, position);
+                        all.push((path, order));
+                    }
+                }
+                all
+            }
+            Form::Scalar | Form::Json => Vec::new(),
         }
     }
 

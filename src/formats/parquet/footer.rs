@@ -19,6 +19,7 @@ use swath_common::error::{Error, Result};
 use super::footer_bytes::{self, Excerpt, after_head, is_misplaced, truncated};
 use super::footer_cache::Key;
 use super::metadata::{catch_decoder_errors, inspect, unreadable};
+use super::raw_types::needs_decoding;
 use super::sanitize::sanitize_statistics;
 use super::validate_metadata::check_footer;
 use super::{Chunk, ParquetLayout, viewed};
@@ -117,8 +118,9 @@ impl ParquetLayout {
             header.column_orders().cloned(),
         );
         let metadata = Arc::new(ParquetMetaData::new(header, groups));
-        let sanitized =
-            catch_decoder_errors(name, || sanitize_statistics(&metadata, &excerpt.inexact))?;
+        let sanitized = catch_decoder_errors(name, || {
+            sanitize_statistics(&metadata, &excerpt.inexact, &self.types.calendar)
+        })?;
         let sanitized = self.types.readable_footer(sanitized);
         Ok(RowGroups { metadata, sanitized, spans: excerpt.spans })
     }
@@ -156,7 +158,10 @@ impl Footer {
         };
         // The decoder would return nanoseconds, whose range does not cover all INT96 values.
         let schema = self.metadata.file_metadata().schema_descr();
-        if !is_exact_type || schema.column(leaf).physical_type() == PhysicalType::INT96 {
+        if !is_exact_type
+            || needs_decoding(field)
+            || schema.column(leaf).physical_type() == PhysicalType::INT96
+        {
             return None;
         }
         let chunk = |group: &RowGroupMetaData| {

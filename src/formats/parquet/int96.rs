@@ -1,7 +1,7 @@
 //! INT96 timestamps, as Spark, Hive and Impala write them: nanoseconds of the day, then the day.
 //!
-//! They are read in microseconds. Footers do not say whether that drops digits, or whether a
-//! value is from before the Gregorian calendar, so the pages that a scan reads are searched.
+//! They are read in microseconds. Footers do not say whether that drops digits, so the pages that
+//! a scan reads are searched.
 
 use std::sync::Arc;
 
@@ -14,7 +14,6 @@ use parquet::file::serialized_reader::SerializedPageReader;
 use swath_common::calendar::SECONDS_PER_DAY;
 use swath_common::notes::{NoteKind, NoteTag, Notes};
 
-use super::legacy_calendar;
 use super::raw_types::map_leaves;
 use super::schema::FileSchema;
 
@@ -75,7 +74,7 @@ impl super::ParquetLayout {
 }
 
 impl FileSchema {
-    /// Adds a note if the PLAIN values of an INT96 leaf column are not read as they were meant.
+    /// Adds a note if the PLAIN values of an INT96 leaf column lose digits.
     pub(super) fn check_int96(&self, leaf: usize, values: &[u8], notes: &Notes) {
         let Some((_, name)) = self.int96_leaves.iter().find(|it| it.0 == leaf) else { return };
         if self.truncated_leaves.contains(&leaf) && loses_digits(values) {
@@ -84,11 +83,6 @@ impl FileSchema {
                  microseconds"
             );
             notes.add_tagged(NoteKind::Rounded, NoteTag::LossyRead, message);
-        }
-        if let Some(first_day) = self.calendar.int96
-            && values.as_chunks().0.iter().any(|value| split(*value).0 < first_day)
-        {
-            legacy_calendar::report(name, notes);
         }
     }
 
@@ -100,7 +94,7 @@ impl FileSchema {
         start: u64,
         notes: &Notes,
     ) {
-        if self.truncated_leaves.is_empty() && self.calendar.int96.is_none() {
+        if self.truncated_leaves.is_empty() {
             return;
         }
         for (leaf, _) in &self.int96_leaves {

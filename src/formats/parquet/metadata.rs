@@ -13,9 +13,7 @@ use swath_common::notes::{FileNote, NoteKind, NoteTag};
 use super::layout::{Columns, Origin, next_id};
 use super::schema::FileSchema;
 use super::validate_metadata::{Sections, check_footer};
-use super::{
-    FooterCache, ParquetLayout, describe_unsupported, footer_bytes, periods, range_index, variant,
-};
+use super::{FooterCache, ParquetLayout, describe_unsupported, footer_bytes, range_index, variant};
 use crate::compression::Compression;
 use crate::source_file::SourceFile;
 use crate::{FileColumn, FileLayout, FormatDetails, Found, InputFormat};
@@ -68,7 +66,6 @@ pub(super) fn build_layout(
         })
         .collect();
     let mut notes = type_notes(&types);
-    notes.extend(periods::report(&schema));
     let range_index = range_index::find(&schema, file.num_rows(), &mut notes);
     columns.extend(range_index.iter().map(|index| FileColumn {
         name: index.name.clone(),

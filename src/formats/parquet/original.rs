@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use datafusion::arrow::array::ArrayRef;
+use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use parquet::arrow::ProjectionMask;
 use parquet::arrow::arrow_reader::{
@@ -20,9 +20,10 @@ use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData, ParquetMetaDataR
 use parquet::file::reader::ChunkReader;
 
 use super::metadata::catch_decoder_errors;
-use super::raw_types::{decode_column, decoded_type, map_leaves};
+use super::periods::Frequency;
+use super::raw_types::{decode_column, decoded_type, map_leaves, without_time_marks};
 use super::validate_metadata::check_pages;
-use super::{Footer, ParquetLayout, int96, variant};
+use super::{Footer, ParquetLayout, int96, legacy_calendar, variant};
 use crate::source_file::{OpenFile, SourceFile};
 
 pub struct Original {
@@ -55,9 +56,28 @@ impl Original {
 
     /// The name of the type in a column for which no values can be written, if any.
     pub fn unsupported_type(&self, column: &str) -> Option<&str> {
-        let stored = self.footer.layout.schema.fields().find(column);
-        let variant = stored.filter(|(_, field)| variant::has_variants(field)).map(|_| "VARIANT");
-        self.footer.layout.types.unsupported.get(column).map(String::as_str).or(variant)
+        if let Some(name) = self.footer.layout.types.unsupported.get(column) {
+            return Some(name.as_str());
+        }
+        let (_, field) = self.footer.layout.schema.fields().find(column)?;
+        if variant::has_variants(field) {
+            return Some("VARIANT");
+        }
+        Frequency::from_mark(field).map(|_| "pandas period")
+    }
+
+    /// Fails if a column is in Spark's legacy calendar, and these values would not read back.
+    pub fn check_calendar(&self, column: &str, values: &dyn Array) -> Result<()> {
+        let layout = &self.footer.layout;
+        if let Some((_, field)) = layout.schema.fields().find(column)
+            && legacy_calendar::is_used_in(field)
+            && layout.types.calendar.changes_any(&values.to_data())
+        {
+            return Err(ParquetError::NYI(format!(
+                "`{column}` is in Spark's legacy calendar, in which old dates cannot be written"
+            )));
+        }
+        Ok(())
     }
 
     pub fn read_chunk(&self, group: usize, leaf: usize) -> Result<Bytes> {
@@ -139,7 +159,10 @@ impl Original {
         let reader =
             ParquetRecordBatchReaderBuilder::new_with_metadata(self.source.open()?, footer);
         for batch in reader.with_row_groups(vec![group]).with_projection(mask).build()? {
-            consume(decode_column(batch?.column(0), &schema.fields()[root])?)?;
+            let field = &schema.fields()[root];
+            let values = decode_column(batch?.column(0), field)?;
+            self.check_calendar(field.name(), values.as_ref())?;
+            consume(values)?;
         }
         Ok(())
     }
@@ -163,7 +186,7 @@ fn is_within(source: &SourceFile, offset: i64) -> bool {
 pub fn value_field(field: &FieldRef) -> FieldRef {
     let field = &variant::unmark(field);
     let decoded = Arc::new(field.as_ref().clone().with_data_type(decoded_type(field)));
-    map_leaf_types(&decoded, |leaf| {
+    map_leaf_types(&without_time_marks(&decoded), |leaf| {
         let values = if let DataType::Dictionary(_, values) = leaf { &**values } else { leaf };
         match values {
             DataType::Utf8 | DataType::LargeUtf8 => DataType::Utf8View,

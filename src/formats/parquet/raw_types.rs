@@ -1,6 +1,7 @@
 //! Types that the `parquet` crate reads as plain bytes, and that swath decodes: intervals with
 //! months, days and milliseconds, the exact intervals of catalog tables, and the 128-bit integers
-//! of Polars. [`super::variant`] and [`super::field_defaults`] decode structs in the same way.
+//! of Polars. [`super::variant`] and [`super::field_defaults`] decode structs in the same way,
+//! and [`super::periods`] and [`super::legacy_calendar`] dates and timestamps.
 //!
 //! The fields that hold them are marked in the Arrow schema of the footer that the crate gets,
 //! so the mark reaches the expression adapter of a scan with the schema of the file.
@@ -17,7 +18,8 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::arrow::error::ArrowError;
 
-use super::{field_defaults, variant};
+use super::periods::{self, Frequency};
+use super::{field_defaults, legacy_calendar, variant};
 
 const MARK: &str = "swath:raw_type";
 /// DECIMAL(38, 0) would not hold the largest values.
@@ -124,9 +126,33 @@ pub fn encode_exact_intervals(data: ArrayData, stored: &FieldRef) -> Result<Arra
     data.into_builder().data_type(stored.data_type().clone()).child_data(parts).build()
 }
 
+/// The same field with another entry in its metadata.
+pub(super) fn with_mark(field: &Field, key: &str, value: &str) -> FieldRef {
+    let mut metadata = field.metadata().clone();
+    metadata.insert(key.to_string(), value.to_string());
+    Arc::new(field.clone().with_metadata(metadata))
+}
+
+/// A column without the marks of periods and of the legacy calendar. They follow from the metadata
+/// of one file, so no other file may get them.
+pub fn without_time_marks(field: &FieldRef) -> FieldRef {
+    map_leaves(field, &mut |leaf| {
+        let mut metadata = leaf.metadata().clone();
+        metadata.remove(periods::MARK);
+        metadata.remove(legacy_calendar::MARK);
+        Arc::new(leaf.as_ref().clone().with_metadata(metadata))
+    })
+}
+
 /// Whether a column of a file has values that must go through [`decode_column`].
+pub fn needs_decoding(field: &FieldRef) -> bool {
+    has_raw_values(field) || legacy_calendar::is_used_in(field)
+}
+
+/// Whether [`decode_column`] gives a column of a file another type.
 pub fn has_raw_values(field: &FieldRef) -> bool {
     RawType::from_mark(field).is_some()
+        || Frequency::from_mark(field).is_some()
         || variant::is_marked(field)
         || field_defaults::is_marked(field)
         || children(field.data_type()).iter().any(has_raw_values)
@@ -137,10 +163,13 @@ pub(super) fn decoded_type(field: &FieldRef) -> DataType {
     if let Some(raw) = RawType::from_mark(field) {
         return raw.data_type();
     }
+    if let Some(frequency) = Frequency::from_mark(field) {
+        return frequency.data_type();
+    }
     if variant::is_marked(field) {
         return DataType::Utf8View;
     }
-    let decoded = map_children(field, &mut |child| match has_raw_values(child) {
+    let decoded = map_children(field, &mut |child| match needs_decoding(child) {
         true => Arc::new(Field::new(child.name(), decoded_type(child), child.is_nullable())),
         false => Arc::clone(child),
     });
@@ -156,9 +185,10 @@ pub(super) fn decoded_type(field: &FieldRef) -> DataType {
 
 /// Decodes the marked values of a column, which the file describes with `field`.
 pub fn decode_column(array: &ArrayRef, field: &FieldRef) -> Result<ArrayRef, ArrowError> {
-    match has_raw_values(field) {
-        true => decode_data(array.to_data(), field).map(make_array),
-        false => Ok(Arc::clone(array)),
+    if needs_decoding(field) {
+        decode_data(array.to_data(), field).map(make_array)
+    } else {
+        Ok(Arc::clone(array))
     }
 }
 
@@ -169,7 +199,13 @@ fn decode_data(data: ArrayData, field: &FieldRef) -> Result<ArrayData, ArrowErro
     if variant::is_marked(field) {
         return variant::decode(&make_array(data), field);
     }
-    if !has_raw_values(field) {
+    if let Some(frequency) = Frequency::from_mark(field) {
+        return frequency.decode(data);
+    }
+    if let Some(zone) = field.metadata().get(legacy_calendar::MARK) {
+        return legacy_calendar::rebase(data, zone);
+    }
+    if !needs_decoding(field) {
         return Ok(data);
     }
     let parts = data.child_data().iter().zip(children(field.data_type()));

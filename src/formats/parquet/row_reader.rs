@@ -14,6 +14,7 @@ use parquet::arrow::arrow_reader::{
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::notes::Counts;
 
+use super::raw_types::decode_column;
 use crate::source_file::SourceFile;
 use crate::{FileLayout, ReadRequest, Rows};
 
@@ -40,6 +41,7 @@ pub(super) fn open(
     let sources = names.iter().map(|name| selected.schema.index_of(name.as_ref()?).ok());
     let sources: Vec<Option<usize>> = sources.collect();
     let footer = selected.footer(file)?;
+    let stored = Arc::clone(&selected.schema);
     let options = ArrowReaderOptions::new().with_schema(selected.schema);
     let metadata = ArrowReaderMetadata::try_new(Arc::clone(&footer.sanitized), options)
         .map_err(|error| fail(&error))?;
@@ -52,7 +54,10 @@ pub(super) fn open(
     let convert = move |batch: RecordBatch| -> Result<RecordBatch, ArrowError> {
         Counts::bump(&request.notes.counts().rows_read, batch.num_rows() as u64);
         let array = |(source, field): (&Option<usize>, &FieldRef)| match source {
-            Some(position) => cast(batch.column(*position), field.data_type()),
+            Some(position) => {
+                let values = decode_column(batch.column(*position), &stored.fields()[*position])?;
+                cast(&values, field.data_type())
+            }
             None => Ok(new_null_array(field.data_type(), batch.num_rows())),
         };
         let arrays = sources.iter().zip(request.schema.fields()).map(array);

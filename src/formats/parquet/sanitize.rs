@@ -12,16 +12,23 @@ use parquet::errors::ParquetError;
 use parquet::file::metadata::{ColumnChunkMetaData, FileMetaData, ParquetMetaData};
 use parquet::file::statistics::{Statistics, ValueStatistics};
 
+use super::legacy_calendar::LegacyCalendar;
+
 /// The footer to prune with. Its null counts are not for answering queries.
 ///
 /// `inexact` has the leaf columns that the file marks as having inexact bounds.
 pub(super) fn sanitize_statistics(
     metadata: &Arc<ParquetMetaData>,
     inexact: &BTreeSet<usize>,
+    calendar: &LegacyCalendar,
 ) -> Result<Arc<ParquetMetaData>, ParquetError> {
     let file = metadata.file_metadata();
     let repair = |leaf: usize, chunk: &ColumnChunkMetaData| Repair {
-        bounds: usable_bounds(file, leaf, chunk),
+        bounds: if calendar.has_old_values(chunk) {
+            Bounds::Neither
+        } else {
+            usable_bounds(file, leaf, chunk)
+        },
         // The decoder keeps the mark only for byte arrays.
         is_inexact: inexact.contains(&leaf) && !is_byte_array(chunk),
         lacks_null_count: chunk.statistics().is_some_and(|known| known.null_count_opt().is_none()),

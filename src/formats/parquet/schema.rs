@@ -27,9 +27,9 @@ use swath_common::nested_types::{list_item, map_scalar_types};
 
 use super::arrow_hint::{ArrowHint, HintedType};
 use super::legacy_calendar::LegacyCalendar;
-use super::raw_types::{RawType, decoded_type, map_leaves};
+use super::raw_types::{RawType, decoded_type, map_leaves, without_time_marks};
 use super::table_view::rebuild;
-use super::{int96, variant, viewed};
+use super::{int96, periods, variant, viewed};
 use crate::{FileLayout, Found};
 
 const DECIMAL_LEN_MAX_BYTES: i32 = 32;
@@ -108,6 +108,15 @@ impl FileSchema {
             pairs = with_hint(file, Some(encode_arrow_schema(&Schema::new(marked.clone()))));
             arrow = Schema::new_with_metadata(marked, arrow.metadata().clone());
         }
+        let calendar = LegacyCalendar::from_footer(file);
+        let mut fields = arrow.fields().to_vec();
+        calendar.mark(&mut fields, stored);
+        periods::mark(&mut fields, arrow.metadata());
+        let has_time_marks = fields[..] != arrow.fields()[..];
+        if has_time_marks {
+            arrow = Schema::new_with_metadata(fields, arrow.metadata().clone());
+            pairs = with_hint(file, Some(encode_arrow_schema(&arrow)));
+        }
         let arrow = Int96Coercer::new(&described, &arrow, &int96::UNIT).coerce().unwrap_or(arrow);
         let unsupported = stored
             .root_schema()
@@ -116,6 +125,7 @@ impl FileSchema {
             .filter_map(|column| Some((column.name().to_string(), unsupported_type(column)?)));
         let is_replaced = is_stripped.contains(&true)
             || has_variants
+            || has_time_marks
             || hint.map(|hint| hint.encoded.as_str()) != stored_hint(file);
         let mut leaves = stored.columns().iter();
         let logical_types = arrow.fields().iter().filter_map(|field| {
@@ -128,7 +138,7 @@ impl FileSchema {
             has_unusable_hint: hint.is_none() && stored_hint(file).is_some(),
             truncated_leaves: int96::truncated_leaves(file, &arrow),
             int96_leaves: int96::find_leaves(file),
-            calendar: LegacyCalendar::from_footer(file),
+            calendar,
             replacement: is_replaced.then_some((described, pairs)),
             arrow: Arc::new(arrow),
         })
@@ -162,10 +172,12 @@ impl FileSchema {
 
     /// The columns as the `parquet` crate reads them without options.
     pub(super) fn hinted_schema(&self, file: &FileMetaData) -> Result<Schema> {
-        match &self.replacement {
-            Some((schema, pairs)) => parquet_to_arrow_schema(schema, Some(pairs)),
-            None => parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata()),
-        }
+        let Some((schema, pairs)) = &self.replacement else {
+            return parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata());
+        };
+        let marked = parquet_to_arrow_schema(schema, Some(pairs))?;
+        let fields = Vec::from_iter(marked.fields().iter().map(without_time_marks));
+        Ok(Schema::new_with_metadata(fields, marked.metadata))
     }
 
     /// The footer from which the `parquet` crate reads the columns as [`FileSchema::arrow`].

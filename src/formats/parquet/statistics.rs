@@ -18,6 +18,7 @@ use datafusion_functions_aggregate_common::min_max::{max_batch, min_batch};
 use parquet::arrow::arrow_reader::statistics::StatisticsConverter;
 use parquet::file::metadata::RowGroupMetaData;
 
+use super::raw_types::has_raw_values;
 use super::{Footer, ParquetLayout, viewed};
 use crate::convert::convert_column;
 use crate::source_file::SourceFile;
@@ -67,6 +68,7 @@ impl Footer {
         let (stored, leaf) = self.layout.find_column(column.name())??;
         let to = column.data_type();
         let decoded = match stored.data_type() {
+            _ if has_raw_values(stored) => return None,
             DataType::Dictionary(_, values) if viewed(values) == *to => column,
             from if viewed(from) == *to => column,
             from if preserves_order(from, to) => stored.as_ref(),

@@ -60,6 +60,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              NULL AND a IS NOT NULL), 1, swath_top_count(n))",
             "max_by(a, b, n) AS array_slice(array_agg(a ORDER BY b DESC) FILTER (WHERE b IS NOT \
              NULL AND a IS NOT NULL), 1, swath_top_count(n))",
+            "swath_distinct_arg_max(a, b, n) AS list_transform(array_slice(array_sort(\
+             array_agg({'b': b, 'a': a}) FILTER (WHERE b IS NOT NULL AND a IS NOT NULL), \
+             'DESC'), 1, swath_top_count(n)), e -> e['a'])",
+            "swath_distinct_max_by(a, b, n) AS swath_distinct_arg_max(a, b, n)",
         ]),
     function("arg_max_null(value, key)",
         "Returns the value in the row with the largest key, even if that value is NULL.",
@@ -76,6 +80,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              LAST), 1)",
             "arg_max_nulls_last(a, b, n) AS array_slice(array_agg(a ORDER BY b DESC NULLS LAST), \
              1, swath_top_count(n))",
+            "swath_distinct_arg_max_nulls_last(a, b, n) AS list_transform(array_slice(array_sort(\
+             array_agg({'rank': b IS NOT NULL, 'b': b, 'a': a}), 'DESC'), 1, \
+             swath_top_count(n)), e -> e['a'])",
         ]),
     function("arg_min(value, key [, n])",
         "Returns the value in the row with the smallest key, or a list for the n smallest, \
@@ -92,6 +99,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              AND a IS NOT NULL), 1, swath_top_count(n))",
             "min_by(a, b, n) AS array_slice(array_agg(a ORDER BY b) FILTER (WHERE b IS NOT NULL \
              AND a IS NOT NULL), 1, swath_top_count(n))",
+            "swath_distinct_arg_min(a, b, n) AS list_transform(array_slice(array_sort(\
+             array_agg({'b': b, 'a': a}) FILTER (WHERE b IS NOT NULL AND a IS NOT NULL), \
+             'ASC'), 1, swath_top_count(n)), e -> e['a'])",
+            "swath_distinct_min_by(a, b, n) AS swath_distinct_arg_min(a, b, n)",
         ]),
     function("arg_min_null(value, key)",
         "Returns the value in the row with the smallest key, even if that value is NULL.",
@@ -107,6 +118,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "arg_min_nulls_last(a, b) AS array_element(first_value([a] ORDER BY b NULLS LAST), 1)",
             "arg_min_nulls_last(a, b, n) AS array_slice(array_agg(a ORDER BY b NULLS LAST), 1, \
              swath_top_count(n))",
+            "swath_distinct_arg_min_nulls_last(a, b, n) AS list_transform(array_slice(array_sort(\
+             array_agg({'rank': b IS NULL, 'b': b, 'a': a}), 'ASC'), 1, \
+             swath_top_count(n)), e -> e['a'])",
         ]),
     function("argmax(value, key)", "Works like arg_max with two arguments.",
         "SELECT argmax(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
@@ -201,6 +215,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[Holistic, SortsItems])
         .macros(&[
             "histogram(x, bins) AS swath_all_bins(histogram(swath_upper_bin(x, bins)), bins)",
+            "swath_distinct_histogram(x, bins) AS swath_all_bins(list_histogram(\
+             list_transform(array_agg(x), e -> swath_upper_bin(e, bins))), bins)",
         ]),
     function("histogram_exact(x, values)",
         "Returns a map from each listed value to its count; a last entry counts all others.",
@@ -208,6 +224,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&[
             "histogram_exact(x, bins) AS swath_all_bins(histogram(swath_exact_bin(x, bins)), \
              bins)",
+            "swath_distinct_histogram_exact(x, bins) AS swath_all_bins(list_histogram(\
+             list_transform(array_agg(x), e -> swath_exact_bin(e, bins))), bins)",
         ]),
     function("kurtosis(x)", "Returns the excess kurtosis, corrected for the sample size.",
         "SELECT kurtosis(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
@@ -368,6 +386,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&[
             "weighted_avg(x, w) AS sum(x * w) / sum(w) FILTER (WHERE x IS NOT NULL)",
             "wavg(x, w) AS sum(x * w) / sum(w) FILTER (WHERE x IS NOT NULL)",
+            "swath_distinct_weighted_avg(x, w) AS \
+             list_sum(list_transform(array_agg({'x': x, 'w': w}), e -> e['x'] * e['w'])) / \
+             list_sum(list_transform(array_agg({'x': x, 'w': w}) FILTER (WHERE x IS NOT NULL), \
+             e -> e['w']))",
+            "swath_distinct_wavg(x, w) AS swath_distinct_weighted_avg(x, w)",
         ]),
     unlisted("swath_first_mode").properties(&[PicksItem]),
     unlisted("swath_frame_quantile"),

@@ -6,6 +6,7 @@ pub(crate) mod binned_histogram;
 pub(crate) mod catalog;
 mod collector;
 pub mod compensated_sum;
+pub mod distinct_rows;
 pub(crate) mod distribution;
 mod few_groups;
 pub mod frame_quantile;

@@ -45,7 +45,6 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("with_metadata(value, key, string, ...)",
         "Returns a value with keys and strings added to its Arrow field metadata.",
         "SELECT with_metadata(1, 'unit', 'kg')"),
-    unlisted("swath_check_epoch").properties(&[HiddenInExplain]),
     unlisted("swath_kept").properties(&[HiddenInExplain]),
     unlisted("swath_opaque").properties(&[HiddenInExplain]),
     unlisted("swath_shown").properties(&[HiddenInExplain]),

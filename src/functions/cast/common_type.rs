@@ -23,9 +23,11 @@ pub enum Context {
     /// They are arguments of `coalesce` or its like, items of a list, or a column of VALUES. A
     /// string is read as the other type.
     Arguments,
-    /// They are results of CASE. Numbers, booleans and intervals become strings.
+    /// They are results of CASE. Booleans and intervals become strings. Numbers have no common type
+    /// with strings, among which 9 would sort above 10.
     Branches,
-    /// They are a column of a set operation. Dates become strings too, which may have a time.
+    /// They are a column of a set operation. Numbers become strings too, as in DuckDB, and so do
+    /// dates, because a string may have a time.
     Rows,
 }
 
@@ -53,6 +55,7 @@ pub fn common_type(left: &DataType, right: &DataType, context: Context) -> Optio
     Some(match class {
         _ if left == right => left.clone(),
         TypeClass::String => DataType::Utf8View,
+        _ if right.is_string() && class.is_number() && context == Context::Branches => return None,
         _ if right.is_string() => common_type_with_string(left, context),
         _ if *right == DataType::Boolean => left.clone(),
         // DataFusion would choose DECIMAL(30,15), which holds neither 1e-20 nor 1e30.
@@ -118,7 +121,7 @@ fn common_type_with_string(other: &DataType, context: Context) -> DataType {
             DataType::Boolean | DataType::Interval(_) | DataType::Duration(_),
             Context::Branches | Context::Rows,
         ) => DataType::Utf8View,
-        (number, Context::Branches | Context::Rows) if number.is_numeric() => DataType::Utf8View,
+        (number, Context::Rows) if number.is_numeric() => DataType::Utf8View,
         (DataType::Date32 | DataType::Date64, Context::Rows) => DataType::Utf8View,
         (DataType::Date32 | DataType::Date64, Context::Comparison) => {
             DataType::Timestamp(TimeUnit::Microsecond, None)

@@ -119,7 +119,7 @@ impl ScalarUDFImpl for StringCast {
             (true, Notation::Sql) => "swath_try_cast",
             (false, Notation::Bytea) => "swath_bytea_cast",
             (true, Notation::Bytea) => "swath_try_bytea_cast",
-            (_, Notation::Implicit(Mode::Plain | Mode::Printed)) => "swath_exact_cast",
+            (_, Notation::Implicit(Mode::Plain)) => "swath_exact_cast",
             (_, Notation::Implicit(Mode::Lossless)) => "swath_lossless_cast",
             (_, Notation::Implicit(Mode::Compared)) => "swath_compared_cast",
         }

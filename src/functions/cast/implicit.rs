@@ -21,8 +21,6 @@ pub enum Mode {
     /// The result only has to compare like the value: with timestamps in nanoseconds, for
     /// equality with those in microseconds, or with decimals as a DOUBLE.
     Compared,
-    /// A number becomes a string only because a column of strings is beside it.
-    Printed,
 }
 
 impl Mode {
@@ -32,7 +30,6 @@ impl Mode {
             Mode::Plain => "implicit",
             Mode::Lossless => "lossless",
             Mode::Compared => "compared",
-            Mode::Printed => "printed",
         }
     }
 
@@ -44,7 +41,7 @@ impl Mode {
     /// `None` if the expression is no implicit cast.
     pub fn from_cast(expr: &Expr) -> Option<Mode> {
         let Expr::Cast(cast) = expr else { return None };
-        let mut modes = [Mode::Plain, Mode::Lossless, Mode::Compared, Mode::Printed].into_iter();
+        let mut modes = [Mode::Plain, Mode::Lossless, Mode::Compared].into_iter();
         modes.find(|mode| cast.field.name() == mode.mark())
     }
 }
@@ -54,33 +51,16 @@ impl Mode {
 pub struct Modes {
     pub context: Context,
     has_float: bool,
-    /// Whether numbers get [`Mode::Printed`]. Beside a label such as `'n/a'`, strings are intended.
-    pub prints_numbers: bool,
 }
 
 impl Modes {
-    pub fn new<'e>(
-        values: impl Iterator<Item = (&'e Expr, &'e DataType)>,
-        context: Context,
-    ) -> Self {
-        let [mut has_float, mut has_number, mut has_strings, mut has_label] = [false; 4];
-        for (value, data_type) in values {
-            has_float |= decoded(data_type).is_floating();
-            has_number |= decoded(data_type).is_numeric();
-            match value.as_literal().and_then(|literal| literal.try_as_str()?) {
-                Some(text) => has_label |= text.parse::<f64>().is_err(),
-                None => has_strings |= decoded(data_type).is_string(),
-            }
-        }
-        let prints_numbers =
-            context == Context::Branches && has_number && has_strings && !has_label;
-        Modes { context, has_float, prints_numbers }
+    pub fn new<'e>(mut types: impl Iterator<Item = &'e DataType>, context: Context) -> Self {
+        Modes { context, has_float: types.any(|it| decoded(it).is_floating()) }
     }
 
     pub fn choose(self, value: &Expr, given: &DataType, common: &DataType) -> Mode {
         let is_double = decoded(given).is_string() && *common == DataType::Float64;
         match self.context {
-            _ if self.prints_numbers && decoded(given).is_numeric() => Mode::Printed,
             Context::Comparison if is_double && !self.has_float => Mode::Compared,
             _ if !common.is_temporal() && !common.is_nested() => Mode::Plain,
             Context::Comparison if has_nanos(common) => match extent_of(value) < Extent::Unknown {

@@ -4,7 +4,6 @@ pub(crate) mod catalog;
 pub mod common_type;
 mod decimal_text;
 pub mod enums;
-pub mod epoch_check;
 mod exact_values;
 pub mod from_string;
 pub mod implicit;

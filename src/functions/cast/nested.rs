@@ -29,9 +29,8 @@ use swath_common::zone_offsets::ZoneOffsets;
 
 use super::from_string::Caster;
 use super::implicit::Mode;
-use super::table::{counts_seconds, counts_time_of_day, intermediate_type};
+use super::table::intermediate_type;
 use super::{exact_values, nested_to_string, timestamp_range};
-use crate::operators::NANOS_PER_DAY;
 
 impl Caster {
     /// Casts values of any type.
@@ -104,9 +103,6 @@ impl Caster {
             (Timestamp(_, Some(_)), Timestamp(_, Some(_))) => {
                 timestamp_range::check_cast(values, target, self.arrow_cast(values, target))
             }
-            (DataType::Int64, Timestamp(_, zone)) if counts_seconds(values.data_type(), target) => {
-                self.cast_any(&cast(values, &Timestamp(TimeUnit::Second, zone.clone()))?, target)
-            }
             // Arrow would not check for overflow.
             (DataType::Date64, Timestamp(..)) => {
                 self.cast_any(&cast(values, &Timestamp(TimeUnit::Millisecond, None))?, target)
@@ -145,26 +141,8 @@ impl Caster {
         Ok(shifted)
     }
 
-    fn integers_to_times(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
-        let nanos = self.arrow_cast(values, &DataType::Int64)?;
-        let nanos = nanos.as_primitive::<Int64Type>();
-        let fits = |time: &i64| (0..NANOS_PER_DAY).contains(time);
-        if let Some(time) = nanos.iter().flatten().find(|time| !self.is_try && !fits(time)) {
-            return Err(Error::data(format!("{time} is out of range for TIME"))
-                .with_code(ErrorCode::DatetimeOverflow)
-                .with_detail(Detail::CastTarget(sql_type_name(target)))
-                .hint("the cast counts nanoseconds since midnight, within one day")
-                .into());
-        }
-        let times: Int64Array = nanos.unary_opt(|time| fits(&time).then_some(time));
-        self.arrow_cast(&times, target)
-    }
-
     fn cast_scalars(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
         let source = values.data_type();
-        if counts_time_of_day(source, target) {
-            return self.integers_to_times(values, target);
-        }
         if let Some(step) = intermediate_type(source, target) {
             return self.arrow_cast(&self.arrow_cast(values, &step)?, target);
         }

@@ -4,7 +4,7 @@
 //! The table is about SQL types, so dictionaries, views, widths and units do not appear in it.
 
 use datafusion::arrow::compute::can_cast_types;
-use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use datafusion::arrow::datatypes::DataType;
 use swath_common::nested_types::{fields_of, list_item};
 
 /// Where a cast may happen. Each level includes the contexts of the following ones.
@@ -89,8 +89,7 @@ impl TypeClass {
             // A list with one item.
             (_, List) if !self.is_nested() => Assignment,
             // These expose how values are stored: days, microseconds or bytes.
-            (Integer, Date | Time | Blob) | (Date | Time, Integer) => Explicit,
-            (Integer | Decimal | Float, Timestamp | TimestampTz) => Explicit,
+            (Integer, Blob) | (Date | Time, Integer) => Explicit,
             (Timestamp | TimestampTz, Integer | Decimal | Float) => Explicit,
             _ => return None,
         })
@@ -117,10 +116,29 @@ pub fn cast_level(source: &DataType, target: &DataType) -> Option<CastLevel> {
     };
     let Some(level) = from.cast_to(to) else {
         // Arrow has more casts for some layouts, such as from a duration to a number.
-        return can_cast_types(source, target).then_some(CastLevel::Explicit);
+        let is_allowed =
+            can_cast_types(source, target) && find_time_from_number(source, target).is_none();
+        return is_allowed.then_some(CastLevel::Explicit);
     };
     let mut elements = element_pairs(source, target).into_iter();
     elements.try_fold(level, |level, (from, to)| Some(level.max(cast_level(from, to)?)))
+}
+
+/// The date, time or timestamp to which a cast would convert a number, at any depth. There is no
+/// such cast, because a number has neither a unit nor a notation.
+pub fn find_time_from_number<'a>(
+    source: &'a DataType,
+    target: &'a DataType,
+) -> Option<&'a DataType> {
+    use TypeClass::{Date, Time, Timestamp, TimestampTz};
+    let source = decoded(source);
+    let target = decoded(target);
+    let is_time =
+        matches!(TypeClass::from_type(target), Some(Date | Time | Timestamp | TimestampTz));
+    if is_time {
+        return source.is_numeric().then_some(target);
+    }
+    element_pairs(source, target).into_iter().find_map(|(from, to)| find_time_from_number(from, to))
 }
 
 /// The type by way of which a cast of the table goes if Arrow has no direct one.
@@ -138,21 +156,10 @@ pub fn intermediate_type(source: &DataType, target: &DataType) -> Option<DataTyp
     let step = match (TypeClass::from_type(source)?, TypeClass::from_type(target)?) {
         (Decimal, Boolean) => DataType::Float64,
         (Blob, String) => DataType::Binary,
-        (Boolean, Decimal) | (Integer, Date | Time) | (Date | Time, Integer) => DataType::Int64,
+        (Boolean, Decimal) | (Date | Time, Integer) => DataType::Int64,
         _ => return None,
     };
     (step != *source && step != *target && !can_cast_types(source, target)).then_some(step)
-}
-
-/// Whether the cast is from BIGINT to TIMESTAMPTZ, in which Arrow would count nanoseconds.
-pub fn counts_seconds(source: &DataType, target: &DataType) -> bool {
-    *source == DataType::Int64
-        && matches!(target, DataType::Timestamp(TimeUnit::Nanosecond, Some(_)))
-}
-
-/// Whether the cast is from an integer to TIME, in which Arrow would not check the range.
-pub fn counts_time_of_day(source: &DataType, target: &DataType) -> bool {
-    decoded(source).is_integer() && *target == DataType::Time64(TimeUnit::Nanosecond)
 }
 
 /// The types that a cast to a nested type converts, each with its target.

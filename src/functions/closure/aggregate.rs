@@ -100,12 +100,6 @@ impl AggregateUDFImpl for ClosureUdaf {
     declared_methods!();
 
     fn accumulator(&self, args: AccumulatorArgs<'_>) -> DfResult<Box<dyn Accumulator>> {
-        if args.is_distinct {
-            let feature = format!("DISTINCT in `{}` beside other aggregates", self.name());
-            return Err(Error::unsupported(feature)
-                .hint("remove the duplicates in a subquery: FROM (SELECT DISTINCT ...)")
-                .into());
-        }
         if !args.order_bys.is_empty() {
             return Err(Error::unsupported(format!("ORDER BY in `{}`", self.name())).into());
         }

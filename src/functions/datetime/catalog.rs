@@ -93,7 +93,6 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[TakesDatePart])
         .macros(&[
             "date_sub(x, width) AS x - width",
-            // A cast alone would also accept numbers.
             "date_sub_instant(x) AS CAST(date_trunc('microsecond', x) AS TIMESTAMP)",
             "date_sub_month(a, b) AS swath_complete_months(date_sub_instant(a), date_sub_instant(b))",
             "date_sub_year(a, b) AS date_sub_month(a, b) // 12",

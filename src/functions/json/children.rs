@@ -1,7 +1,6 @@
 //! `json_keys` and `json_length` of whole documents, without an allocation for each row.
 //!
-//! As in [`super::scan`], `None` leaves the batch to the general parser. Like that parser, these
-//! functions ignore what follows the array or object.
+//! As in [`super::scan`], `None` leaves the batch to the general parser.
 
 use std::sync::Arc;
 
@@ -31,10 +30,15 @@ pub(super) fn count(args: &[ColumnarValue]) -> Option<ArrayRef> {
     for text in strings {
         let text = text.unwrap_or("null");
         let at = scan::skip_spaces(text.as_bytes(), 0);
+        let mut len = 0_u64;
         if *text.as_bytes().get(at)? == b'[' {
-            lengths.append_value(scan::count_elements(text.as_bytes(), at)? as u64);
+            let end = scan::visit_elements(text.as_bytes(), at, |_, start| {
+                len += 1;
+                scan::skip_value(text.as_bytes(), start, LEVELS_MAX)
+            })?;
+            check_end(text, end)?;
+            lengths.append_value(len);
         } else {
-            let mut len = 0_u64;
             let is_object = visit_keys(text, |_| len += 1)?;
             lengths.append_option(is_object.then_some(len));
         }
@@ -48,9 +52,15 @@ fn visit_keys(text: &str, mut visit: impl FnMut(&str)) -> Option<bool> {
     if *text.as_bytes().get(at)? != b'{' {
         return scan::accepts(text).then_some(false);
     }
-    scan::visit_members(text, at, |key, start| {
+    let end = scan::visit_members(text, at, |key, start| {
         visit(key);
         scan::skip_value(text.as_bytes(), start, LEVELS_MAX)
     })?;
+    check_end(text, end)?;
     Some(true)
+}
+
+/// Fails if more than spaces follow the value that ends at `end`.
+fn check_end(text: &str, end: usize) -> Option<()> {
+    (scan::skip_spaces(text.as_bytes(), end) == text.len()).then_some(())
 }

@@ -6,10 +6,11 @@ use datafusion::arrow::array::{ArrayRef, AsArray, BooleanArray};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::logical_expr::ScalarUDF;
-use serde_json::Value;
+use serde_json::Number;
 
+use super::arguments::with_stack;
+use super::value::Json;
 use crate::array_udf;
-use crate::errors::invalid_json;
 
 /// The function.
 pub(crate) fn json_contains() -> ScalarUDF {
@@ -20,36 +21,41 @@ pub(crate) fn json_contains() -> ScalarUDF {
             (Some(all), Some(wanted)) => Ok(Some(contains(&parsed(all)?, &parsed(wanted)?))),
             _ => Ok(None),
         });
-        Ok(std::sync::Arc::new(found.collect::<Result<BooleanArray>>()?) as ArrayRef)
+        let found = with_stack(|| found.collect::<Result<BooleanArray>>())?;
+        Ok(std::sync::Arc::new(found) as ArrayRef)
     })
 }
 
-fn parsed(text: &str) -> Result<Value> {
-    serde_json::from_str(text).map_err(|error| {
-        invalid_json(text, &error)
-            .hint("a JSON string needs its own double quotes: json_contains(x, '\"a\"')")
-            .into()
-    })
+/// A document with only the first value of each repeated key.
+fn parsed(text: &str) -> Result<Json<'_>> {
+    let mut json = Json::parse(text).map_err(|error| {
+        error.hint("a JSON string needs its own double quotes: json_contains(x, '\"a\"')")
+    })?;
+    json.sort_distinct_keys();
+    Ok(json)
 }
 
-fn contains(all: &Value, wanted: &Value) -> bool {
-    contains_value(all, wanted)
-        || match all {
-            Value::Array(items) => items.iter().any(|item| contains(item, wanted)),
-            Value::Object(fields) => fields.values().any(|field| contains(field, wanted)),
-            _ => false,
-        }
+fn contains(all: &Json<'_>, wanted: &Json<'_>) -> bool {
+    contains_value(all, wanted) || all.children().any(|(_, child)| contains(child, wanted))
 }
 
 /// Whether `all` contains `wanted`: they are equal, except that `wanted` may lack items and fields.
-fn contains_value(all: &Value, wanted: &Value) -> bool {
+fn contains_value(all: &Json<'_>, wanted: &Json<'_>) -> bool {
     match (all, wanted) {
-        (Value::Array(all), Value::Array(wanted)) => {
+        (Json::Array(all), Json::Array(wanted)) => {
             wanted.iter().all(|wanted| all.iter().any(|item| contains_value(item, wanted)))
         }
-        (Value::Object(all), Value::Object(wanted)) => wanted
-            .iter()
-            .all(|(key, wanted)| all.get(key).is_some_and(|field| contains_value(field, wanted))),
-        (all, wanted) => all == wanted,
+        (Json::Object(all), Json::Object(wanted)) => wanted.iter().all(|(key, wanted)| {
+            let found = all.binary_search_by(|(name, _)| name.cmp(key));
+            found.is_ok_and(|at| contains_value(&all[at].1, wanted))
+        }),
+        (Json::Null, Json::Null) => true,
+        (Json::Bool(one), Json::Bool(other)) => one == other,
+        (Json::String(one), Json::String(other)) => one == other,
+        (Json::Number(one), Json::Number(other)) => {
+            let parse = |digits: &str| digits.parse::<Number>().ok();
+            one == other || parse(one).is_some_and(|one| Some(one) == parse(other))
+        }
+        _ => false,
     }
 }

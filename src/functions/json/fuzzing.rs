@@ -11,7 +11,6 @@ use serde::de::IgnoredAny;
 
 use super::index::extract;
 use super::scan;
-use super::truncation::is_truncated;
 
 /// Steps are separated by spaces. Later paths both revisit and extend what earlier ones indexed.
 const PATHS: &[&str] = &["b c 2 a", "a", "d", "b c 1", "e 0", "b", "z", "1 0", ""];
@@ -45,8 +44,7 @@ fn check(text: &str, row_count: usize, paths: &[&str]) {
             });
             let expected = expected.and_then(|it| it.into_array(row_count)).expect("strings");
             assert_eq!(&found, &expected, "{path} in {text}");
-            assert!(is_valid || found.null_count() == 0, "{path} in {text}");
-            assert!(path.is_empty() || !is_truncated(text), "{path} in {text}");
+            assert!(is_valid, "{path} in {text}");
             assert_eq!(Arc::weak_count(&array), 1, "the paths share one index");
         }
     }

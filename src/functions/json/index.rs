@@ -1,9 +1,9 @@
 //! Extraction by constant paths (`->`, `->>`) through a lazy index of a batch of documents.
 //!
-//! A document is scanned only as far as a path requires, and the positions of the values on the way
+//! A document is indexed only as far as a path requires: the positions of the values on the way
 //! are recorded. Each thread keeps the indexes of its last arrays, so further paths into the same
 //! array continue from there, whichever expression or operator evaluates them. The rest of a
-//! document is only checked for [`truncation`], once.
+//! document is validated once, from where its first path ends.
 //!
 //! As in [`super::scan`], `None` leaves the batch to the general parser.
 
@@ -17,7 +17,6 @@ use datafusion::logical_expr::ColumnarValue;
 
 use super::arguments::plain_strings;
 use super::scan::{self, LEVELS_MAX, Next};
-use super::truncation;
 
 /// One for a column, and one for the intermediate result of `j -> 'a' ->> 'b'`.
 const INDEXES_MAX: usize = 2;
@@ -43,9 +42,9 @@ struct Node {
     key_start: u32,
     key_len: u32,
     start: u32,
+    /// Known only if all of the value is valid.
     end: u32,
     first_child: u32,
-    /// For a root, [`ABSENT`] once the document is known not to be truncated.
     sibling: u32,
 }
 
@@ -55,8 +54,7 @@ enum Step<'a> {
     Index(u64),
 }
 
-/// The result of `json_as_text` if `unquotes`, else of `json_get_json`. A document whose result is
-/// NULL has been validated.
+/// The result of `json_as_text` if `unquotes`, else of `json_get_json`, if all documents are valid.
 pub(super) fn extract(args: &[ColumnarValue], unquotes: bool) -> Option<ArrayRef> {
     let [ColumnarValue::Array(array), path @ ..] = args else { return None };
     let path: Vec<_> = path.iter().map(to_step).collect::<Option<_>>()?;
@@ -91,16 +89,18 @@ fn extract_rows(
     unquotes: bool,
 ) -> Option<ArrayRef> {
     let mut results = StringBuilder::with_capacity(strings.len(), 8 * strings.len());
+    let mut parents = Vec::with_capacity(path.len());
     for (row, text) in strings.iter().enumerate() {
         let Some(text) = *text else {
             results.append_null();
             continue;
         };
         let known_len = nodes.len();
-        results.append_option(Document { text, nodes }.extract(row, path, unquotes)?);
+        let mut document = Document { text, nodes, parents: &mut parents };
+        results.append_option(document.extract(row, path, unquotes)?);
         if nodes.len() > strings.len() + CHILDREN_MAX {
             nodes.truncate(known_len);
-            nodes[row] = Node::default();
+            nodes[row].first_child = UNKNOWN;
         }
     }
     Some(Arc::new(results.finish()))
@@ -109,6 +109,8 @@ fn extract_rows(
 struct Document<'a, 'n> {
     text: &'a str,
     nodes: &'n mut Vec<Node>,
+    /// The nodes that the current path has entered, from the root on.
+    parents: &'n mut Vec<usize>,
 }
 
 impl<'a> Document<'a, '_> {
@@ -118,42 +120,47 @@ impl<'a> Document<'a, '_> {
         path: &[Step<'_>],
         unquotes: bool,
     ) -> Option<Option<Cow<'a, str>>> {
-        let (text, bytes) = (self.text, self.text.as_bytes());
-        self.nodes[root].start = scan::skip_spaces(bytes, 0) as u32;
-        let mut found = Some(root);
+        self.nodes[root].start = scan::skip_spaces(self.text.as_bytes(), 0) as u32;
+        self.parents.clear();
+        let mut node = root;
         for step in path {
-            let Some(parent) = found else { break };
-            found = self.find_child(parent, *step)?;
+            let Some(child) = self.find_child(node, *step)? else {
+                return self.validate_rest(root, node).map(|()| None);
+            };
+            self.parents.push(node);
+            node = child;
         }
-        if let Some(node) = found {
-            let start = self.nodes[node].start as usize;
-            if unquotes && *bytes.get(start)? == b'"' {
-                let (contents, end) = scan::read_string(text, start)?;
-                self.nodes[node].end = end as u32;
-                return self.is_complete(root, path, end).then_some(Some(contents));
-            }
-            let end = self.find_end(node)?;
-            let json = text.get(start..end)?;
-            if !unquotes || json != "null" {
-                return self.is_complete(root, path, end).then_some(Some(Cow::Borrowed(json)));
-            }
-        }
-        (scan::skip_spaces(bytes, self.find_end(root)?) == bytes.len()).then_some(None)
+        let value = self.read_value(node, unquotes)?;
+        self.validate_rest(root, node)?;
+        Some(value)
     }
 
-    /// Whether the document is not truncated after `end`, the end of the value at `path`.
     #[inline(always)]
-    fn is_complete(&mut self, root: usize, path: &[Step<'_>], end: usize) -> bool {
-        let (bytes, root) = (self.text.as_bytes(), &mut self.nodes[root]);
-        if root.sibling == UNKNOWN && !path.is_empty() {
-            let open = bytes[root.start as usize];
-            let depth = path.iter().filter(|step| matches!(step, Step::Key(_)) == (open == b'{'));
-            if !truncation::closes(bytes, open, end, depth.count()) {
-                return false;
-            }
-            root.sibling = ABSENT;
+    fn read_value(&mut self, node: usize, unquotes: bool) -> Option<Option<Cow<'a, str>>> {
+        let text = self.text;
+        let start = self.nodes[node].start as usize;
+        if unquotes && *text.as_bytes().get(start)? == b'"' {
+            let (contents, end) = scan::read_string(text, start)?;
+            self.nodes[node].end = end as u32;
+            return Some(Some(contents));
         }
-        true
+        let json = text.get(start..self.find_end(node)?)?;
+        Some((!unquotes || json != "null").then_some(Cow::Borrowed(json)))
+    }
+
+    /// Validates the document from `last`, the node at which the current path has ended.
+    #[inline(always)]
+    fn validate_rest(&mut self, root: usize, last: usize) -> Option<()> {
+        let bytes = self.text.as_bytes();
+        if self.nodes[root].end == UNKNOWN {
+            let mut end = self.find_end(last)?;
+            while let Some(parent) = self.parents.pop() {
+                let parent = &mut self.nodes[parent];
+                end = scan::skip_siblings(bytes, parent.start as usize, end)?;
+                parent.end = end as u32;
+            }
+        }
+        (scan::skip_spaces(bytes, self.nodes[root].end as usize) == bytes.len()).then_some(())
     }
 
     #[inline(always)]

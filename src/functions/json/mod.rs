@@ -23,7 +23,6 @@ mod select;
 pub(crate) mod strict;
 pub mod structure;
 pub mod transform;
-mod truncation;
 pub mod unquote;
 mod value;
 pub mod variant;

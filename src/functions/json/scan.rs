@@ -161,7 +161,20 @@ pub(super) fn skip_value(bytes: &[u8], at: usize, levels: usize) -> Option<usize
 
 #[inline(never)]
 fn skip_children<const CLOSE: u8>(bytes: &[u8], at: usize, levels: usize) -> Option<usize> {
-    let mut next = first_child(bytes, at, CLOSE);
+    skip_from::<CLOSE>(bytes, first_child(bytes, at, CLOSE), levels)
+}
+
+/// The end of the object or array that starts at `start`, given the end of one of its children.
+pub(super) fn skip_siblings(bytes: &[u8], start: usize, child_end: usize) -> Option<usize> {
+    if *bytes.get(start)? == b'{' {
+        skip_from::<b'}'>(bytes, next_child(bytes, child_end, b'}')?, LEVELS_MAX)
+    } else {
+        skip_from::<b']'>(bytes, next_child(bytes, child_end, b']')?, LEVELS_MAX)
+    }
+}
+
+#[inline(always)]
+fn skip_from<const CLOSE: u8>(bytes: &[u8], mut next: Next, levels: usize) -> Option<usize> {
     loop {
         let start = match next {
             Next::End(end) => return Some(end),

@@ -1,8 +1,7 @@
 //! Strict JSON extraction: extracting from a string that is not valid JSON is an error.
 //!
 //! The functions of `datafusion-functions-json` return NULL in that case, as they do for a missing
-//! key, so the strings whose result is NULL are validated. They also stop at the value that they
-//! find, so the other strings are checked for truncation.
+//! key, and stop at the value that they find. So their documents are validated here.
 
 use std::sync::Arc;
 
@@ -23,13 +22,12 @@ use datafusion_functions_json::udfs::{json_get_array_udf, json_get_udf};
 use serde::de::IgnoredAny;
 
 use super::deep::check_reachable;
-use super::truncation::is_truncated;
-use super::{children, index};
+use super::{children, index, scan};
 use crate::cast::table::decoded;
 use crate::errors::invalid_json;
 use crate::polymorphic_function::polymorphic_udf;
 
-/// Returns its first argument, unless that is a truncated or too deep document.
+/// Returns its first argument, unless that is an invalid or too deep document.
 pub(crate) const COMPLETE: &str = "swath_complete_json";
 
 /// How many characters of a document an error shows.
@@ -91,17 +89,22 @@ impl ScalarUDFImpl for StrictJsonFunction {
             let nulls = found.to_array(row_count)?.logical_nulls();
             check_documents(&documents.to_array(row_count)?, |text, row| {
                 let is_missing = nulls.as_ref().is_some_and(|nulls| nulls.is_null(row));
-                check_syntax(text, is_missing)?;
-                if is_missing { check_reachable(&self.inner, text, path, row) } else { Ok(()) }
+                if is_missing {
+                    check_syntax(text)?;
+                    return check_reachable(&self.inner, text, path, row);
+                }
+                check_syntax(text).or_else(|error| {
+                    if is_valid_with_non_finite_numbers(text) { Ok(()) } else { Err(error) }
+                })
             })?;
         }
         Ok(found)
     }
 }
 
-/// Makes `json_get` or `json_get_array` reject a document that is truncated or too deep. Other
-/// invalid JSON gives NULL there, and the rewrites of their crate would not recognize a wrapper.
-pub(crate) fn reject_truncated_or_too_deep(name: &str, args: &mut [Expr], schema: &DFSchema) {
+/// Makes `json_get` or `json_get_array` reject a document that is invalid or too deep. The rewrites
+/// of their crate would not recognize a wrapper.
+pub(crate) fn reject_invalid_or_too_deep(name: &str, args: &mut [Expr], schema: &DFSchema) {
     if let [document, path @ ..] = args
         && document.get_type(schema).is_ok_and(|data_type| decoded(&data_type).is_string())
     {
@@ -154,7 +157,7 @@ pub(crate) fn complete() -> ScalarUDF {
             };
             let documents = call.array(0)?;
             check_documents(&documents, |text, row| {
-                check_syntax(text, false)?;
+                check_syntax(text)?;
                 check_reachable(&function, text, path, row)
             })?;
             Ok(documents)
@@ -168,9 +171,15 @@ fn check_documents(documents: &ArrayRef, check: impl Fn(&str, usize) -> Result<(
     rows.try_for_each(|(row, text)| text.map_or(Ok(()), |text| check(text, row)))
 }
 
-/// Fails if a document is truncated, or is invalid and `needs_validation`.
-fn check_syntax(text: &str, needs_validation: bool) -> Result<()> {
-    if (needs_validation || is_truncated(text))
+/// Python writes NaN and Infinity without quotes, and the reader of JSON files keeps them in its
+/// JSON values. The general parser cannot skip them, but a value that it finds before them is right.
+fn is_valid_with_non_finite_numbers(text: &str) -> bool {
+    let words = ["NaN", "-Infinity", "Infinity"];
+    scan::accepts(&words.iter().fold(text.to_string(), |text, word| text.replace(word, " null")))
+}
+
+fn check_syntax(text: &str) -> Result<()> {
+    if !scan::accepts(text)
         && let Err(error) = serde_json::from_str::<IgnoredAny>(text)
     {
         let start: String = text.chars().take(SHOWN_LEN_MAX).collect();

@@ -117,6 +117,14 @@ impl<'a> Json<'a> {
         }
     }
 
+    /// Sorts the keys of every object, and keeps only the first value of a repeated key.
+    pub(super) fn sort_distinct_keys(&mut self) {
+        self.for_each_object(|members| {
+            members.sort_by(|one, other| one.0.cmp(&other.0));
+            members.dedup_by(|one, other| one.0 == other.0);
+        });
+    }
+
     fn write(&self, out: &mut fmt::Formatter<'_>, depth: usize) -> fmt::Result {
         let (open, close) = match self {
             Json::Null => return out.write_str("null"),

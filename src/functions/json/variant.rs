@@ -1,8 +1,9 @@
 //! VARIANT values, which are JSON documents that compare by value.
 //!
-//! Equal values have the same canonical form: no spaces, sorted keys, one spelling of each number,
-//! and NULL for `null`. A sort key is a string whose order is that of the values: booleans,
-//! numbers, strings, arrays, objects. The canonical form follows it, so that `max` can return it.
+//! Equal values have the same canonical form: no spaces, sorted distinct keys, one spelling of each
+//! number, and NULL for `null`. A sort key is a string whose order is that of the values:
+//! booleans, numbers, strings, arrays, objects. The canonical form follows it, so that `max` can
+//! return it.
 
 use std::borrow::Cow;
 use std::fmt::Write;
@@ -111,7 +112,7 @@ fn convert_all(values: &ArrayRef, function: &str) -> Result<ArrayRef> {
             converted.append_null();
             continue;
         };
-        json.for_each_object(|members| members.sort_by(|one, other| one.0.cmp(&other.0)));
+        json.sort_distinct_keys();
         out.clear();
         if function == TO_KEY {
             write_key(&json, &mut out);

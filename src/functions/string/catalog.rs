@@ -1,7 +1,9 @@
 //! Registry entries for the string functions, in alphabetical order.
 
-use crate::registry::Property::{EquatesArguments, Expensive, ReadsString, RejectsLists};
-use crate::registry::{Entry, function};
+use crate::registry::Property::{
+    EquatesArguments, Expensive, PicksValue, ReadsString, RejectsLists,
+};
+use crate::registry::{Entry, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[
@@ -306,4 +308,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT url_decode('New%20York')"),
     function("url_encode(string)", "Percent-encodes the characters that are not safe in a URL.",
         "SELECT url_encode('a b/c')"),
+    unlisted("swath_number_key").properties(&[PicksValue]),
+    unlisted("swath_number_key_and_text").properties(&[PicksValue]),
+    unlisted("swath_number_text").properties(&[PicksValue]),
 ];

@@ -10,6 +10,7 @@ mod encoding;
 pub mod format;
 pub mod glob;
 mod like_escape;
+pub mod number_key;
 mod pad;
 mod path;
 pub mod re2;
@@ -58,6 +59,7 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
     all.push(glob::function());
     all.push(re2::function());
     all.extend([regexp_extract::function(), regexp_extract::groups_function()]);
+    all.push(regexp_extract::named_groups_function());
     all.push(regexp_match::function());
     all.push(regexp_options::function());
     all.push(similar_to::function());
@@ -67,6 +69,7 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
     all.extend(digits::functions());
     all.extend(encoding::functions());
     all.extend(like_escape::functions());
+    all.extend(number_key::functions());
     all.extend(pad::functions());
     all.extend(path::functions());
     all.extend(regexp_search::functions());

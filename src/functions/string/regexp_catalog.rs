@@ -71,6 +71,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "regexp_split_to_table(x, pattern) AS unnest(regexp_split_to_array(x, pattern))",
         ]),
     unlisted("swath_from_re2").properties(&[HiddenInExplain]),
+    unlisted("swath_named_groups").properties(&[HiddenInExplain]),
     unlisted("swath_regexp_groups").properties(&[Expensive]),
     unlisted("swath_regexp_options"),
 ];

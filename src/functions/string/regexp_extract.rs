@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewBuilder, StructArray};
-use datafusion::arrow::compute::cast;
+use datafusion::arrow::compute::{cast, is_null, nullif};
 use datafusion::arrow::datatypes::{DataType, Field, Fields, Int64Type};
 use datafusion::common::{Result, ScalarValue, internal_datafusion_err};
 use datafusion::logical_expr::{
@@ -23,8 +23,12 @@ use super::TEXT;
 use super::regexp_cache::{Patterns, compile};
 use super::regexp_fast_path::Search;
 use crate::bounds::calls::without_bounds;
+use crate::errors::wrong_argument_type;
+use crate::polymorphic_function::polymorphic_udf;
 
 const NAME: &str = "regexp_extract";
+/// The name of [`named_groups_function`].
+pub const NAMED_GROUPS: &str = "swath_named_groups";
 
 /// `regexp_extract(string, pattern [, group])`
 pub(super) fn function() -> ScalarUDF {
@@ -116,6 +120,23 @@ impl Extractor {
         self.regex.captures_read(&mut self.locations, string)?;
         self.locations.get(self.group).map(|(start, end)| start..end)
     }
+}
+
+/// Returns a struct of the groups of one match, or NULL if they are NULL. They are all NULL or none
+/// is, so a field of the result equals that of the argument.
+pub(super) fn named_groups_function() -> ScalarUDF {
+    polymorphic_udf(
+        &[NAMED_GROUPS],
+        &[1],
+        |name, types| match &types[0] {
+            DataType::Struct(fields) if !fields.is_empty() => Ok(types[0].clone()),
+            other => Err(wrong_argument_type(name, "a struct", other).into()),
+        },
+        |call| {
+            let groups = call.array(0)?;
+            Ok(nullif(&groups, &is_null(groups.as_struct().column(0))?)?)
+        },
+    )
 }
 
 /// Whether a function is this one, and not a program's function of the same name.

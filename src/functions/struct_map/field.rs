@@ -12,6 +12,8 @@ use datafusion::logical_expr::{
 };
 use swath_common::units::STRUCT_FIELD;
 
+use crate::string::regexp_extract::NAMED_GROUPS;
+
 /// The function of a struct and one field name.
 pub fn function() -> ScalarUDF {
     StructField(GetFieldFunc::new()).into()
@@ -52,6 +54,11 @@ impl ScalarUDFImpl for StructField {
     /// A field of a constructor is its argument.
     fn simplify(&self, args: Vec<Expr>, context: &SimplifyContext) -> Result<ExprSimplifyResult> {
         match &args[0] {
+            // Only the group that is read has to be extracted.
+            Expr::ScalarFunction(call) if call.name() == NAMED_GROUPS => {
+                let args = call.args.iter().chain(&args[1..]).cloned().collect();
+                Ok(ExprSimplifyResult::Simplified(function().call(args)))
+            }
             Expr::ScalarFunction(call) if call.name() != self.0.name() => {
                 self.0.simplify(args, context)
             }

@@ -200,7 +200,7 @@ impl AggregateUDFImpl for SlidingAggregate {
 
 /// An aggregate and the arguments from which its accumulators are created.
 #[derive(Debug)]
-struct AccumulatorFactory {
+pub(crate) struct AccumulatorFactory {
     function: AggregateUDF,
     return_field: FieldRef,
     schema: Schema,
@@ -214,7 +214,7 @@ struct AccumulatorFactory {
 }
 
 impl AccumulatorFactory {
-    fn new(function: AggregateUDF, args: &AccumulatorArgs) -> Self {
+    pub(crate) fn new(function: AggregateUDF, args: &AccumulatorArgs) -> Self {
         AccumulatorFactory {
             function,
             return_field: Arc::clone(&args.return_field),
@@ -229,7 +229,7 @@ impl AccumulatorFactory {
         }
     }
 
-    fn accumulator(&self) -> Result<Box<dyn Accumulator>> {
+    pub(crate) fn accumulator(&self) -> Result<Box<dyn Accumulator>> {
         self.function.accumulator(AccumulatorArgs {
             return_field: Arc::clone(&self.return_field),
             schema: &self.schema,

@@ -2,14 +2,14 @@
 //! integer rounds.
 //!
 //! DataFusion keeps decimals of 39 digits, casts a DOUBLE that is too large for REAL to infinity,
-//! casts any integer to TIME, and truncates 3.7 to 3.
+//! and truncates 3.7 to 3.
 
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, try_cast};
 use swath_functions::cast::from_string;
-use swath_functions::cast::table::{counts_time_of_day, intermediate_type};
+use swath_functions::cast::table::intermediate_type;
 use swath_functions::math::range_check;
 
 use crate::rule::ExprRule;
@@ -35,9 +35,8 @@ fn is_list_of(list: &DataType, is_it: fn(&DataType) -> bool) -> bool {
 fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     let is_try = matches!(expr, Expr::TryCast(_));
     if let Some((inner, into)) = crate::cast_parts(&mut expr)
-        && let source = inner.get_type(schema)?
-        && (counts_time_of_day(&source, into)
-            || (&source, into) == (&DataType::Float64, &DataType::Float32))
+        && *into == DataType::Float32
+        && inner.get_type(schema)? == DataType::Float64
     {
         return from_string::call(std::mem::take(inner), into, is_try).map(Transformed::yes);
     }

@@ -13,9 +13,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
 use swath_functions::cast::from_string;
 use swath_functions::cast::implicit::Mode;
 use swath_functions::cast::nested_to_string::{self, has_custom_format};
-use swath_functions::cast::table::{
-    TypeClass, counts_seconds, counts_time_of_day, intermediate_type,
-};
+use swath_functions::cast::table::{TypeClass, intermediate_type};
 use swath_functions::datetime;
 use swath_functions::datetime::units::{has_nanos, is_coarse};
 
@@ -72,7 +70,7 @@ fn rewrite_explicit_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transforme
         return Ok(Transformed::yes(clamp_operand(&plain, schema).unwrap_or(plain)));
     }
     let may_differ = match mode {
-        Mode::Plain | Mode::Printed => false,
+        Mode::Plain => false,
         Mode::Lossless => is_string(&given) && target.is_temporal(),
         Mode::Compared => is_string(&given) || given.is_nested() && has_nanos(target),
     };
@@ -115,8 +113,6 @@ fn needs_parsing(source: &DataType, target: &DataType) -> bool {
                 || (source, target) == (&DataType::Float64, &DataType::Float32)
                 || has_custom_format(source) && target.is_string()
                 || intermediate_type(source, target).is_some()
-                || counts_seconds(source, target)
-                || counts_time_of_day(source, target)
         }
         // Arrow would convert the only item by its own rules, and make NULL an item too.
         (_, List(_) | LargeList(_) | FixedSizeList(..)) => {

@@ -10,7 +10,7 @@ use swath_storage::catalog::check_no_catalog_below;
 
 use super::listing::collect_files;
 use super::{Commit, IfExists};
-use crate::partition::names::{is_code, key_and_value, legacy_name, resolve_null_word};
+use crate::partition::names::{is_code_of_key, key_and_value, legacy_name, resolve_null_word};
 
 impl Commit {
     /// The directory for a partition. Its legacy name is used if only that exists and the commit
@@ -129,7 +129,8 @@ fn collect_string_keys(
         }
         let key = key.to_ascii_lowercase();
         if !keys.contains(&key)
-            && value.is_some_and(|value| is_code(&value) || value.parse::<i64>().is_err())
+            && value
+                .is_some_and(|value| is_code_of_key(&key, &value) || value.parse::<i64>().is_err())
         {
             let mut files = Vec::new();
             collect_files(&entry.path(), Path::new(""), &mut files)?;

@@ -84,9 +84,11 @@ impl<W: Write> CsvWriter<W> {
                 quoted: dialect.header(schema, &|_| true),
                 delimiter: dialect.delimiter,
             });
-        let marker = (is_file || header.is_some()).then(|| Marker::new(dialect.delimiter, options));
+        let marker =
+            (is_file || header.is_some()).then(|| Marker::new(dialect.delimiter, options, is_file));
         let (out, column_count) = (HeaderCheck::new(out, headers), schema.fields().len());
-        let out = ShortResult::new(out, header, column_count, options.has_byte_order_mark)?;
+        let out =
+            ShortResult::new(out, header, column_count, options.has_byte_order_mark, is_file)?;
         let shared = dialect.clone();
         let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| shared.write_rows(batch, out);
         let encoder = ParallelEncoder::new(options.thread_count, encode);
@@ -250,8 +252,11 @@ impl Dialect {
                 match column.values.get(mark.row)? {
                     Some(text) => {
                         let is_word = !is_scalar(batch.column(idx).data_type()) && !is_typed(&text);
-                        let is_marked =
-                            is_word || column.is_quoted || mark.number_column == Some(idx);
+                        let is_marked = if mark.inverted_column == Some(idx) {
+                            !column.is_quoted
+                        } else {
+                            is_word || column.is_quoted || mark.number_column == Some(idx)
+                        };
                         self.write_text(&text, column.is_numeric, is_marked, out);
                     }
                     None => {

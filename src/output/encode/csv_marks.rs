@@ -12,7 +12,7 @@ use std::io;
 
 use datafusion::arrow::array::{Array, AsArray, RecordBatch, StringViewArray};
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::datatypes::{DataType, Float64Type};
 use swath_common::table_words::{
     is_dashes, is_row_count, is_sentence, is_unit, starts_like_remark, total_label,
 };
@@ -37,11 +37,13 @@ pub(super) struct Mark {
     pub(super) null_column: Option<usize>,
     /// A column whose number gets quotes, because those of the strings would be no mark.
     pub(super) number_column: Option<usize>,
+    /// With FORCE_QUOTE, a column whose number is quoted unlike its other values.
+    pub(super) inverted_column: Option<usize>,
 }
 
 impl Mark {
     pub(super) fn new(row: usize) -> Self {
-        Mark { row, null_column: None, number_column: None }
+        Mark { row, null_column: None, number_column: None, inverted_column: None }
     }
 }
 
@@ -59,6 +61,8 @@ pub(super) struct Marks {
 pub(super) struct Marker {
     delimiter: u8,
     has_header: bool,
+    is_file: bool,
+    forces_quotes: bool,
     /// After a byte order mark, or beside a column that looks like numbers or dates, the reader
     /// skips any empty row unless some early row has a mark.
     needs_early_mark: bool,
@@ -72,11 +76,19 @@ pub(super) struct Marker {
 }
 
 impl Marker {
-    pub(super) fn new(delimiter: u8, options: &FileOptions) -> Self {
+    pub(super) fn new(delimiter: u8, options: &FileOptions, is_file: bool) -> Self {
         let has_header = !options.no_header;
         // Without a header, quotes could make the first row look like one.
         let needs_early_mark = options.has_byte_order_mark && has_header;
-        Marker { delimiter, has_header, needs_early_mark, ..Marker::default() }
+        let forces_quotes = options.quoted_columns.is_some();
+        Marker {
+            delimiter,
+            has_header,
+            is_file,
+            forces_quotes,
+            needs_early_mark,
+            ..Marker::default()
+        }
     }
 
     /// `is_short` tells that the marks will be dropped unless a row would be lost without them.
@@ -120,9 +132,24 @@ impl Marker {
                     number_column: rows
                         .find_number_to_mark(row, self.delimiter, is_short)
                         .filter(|_| self.has_header || position > 0),
+                    inverted_column: (self.forces_quotes && rows.has_label(row))
+                        .then(|| rows.find_any_number(row))
+                        .flatten()
+                        .filter(|_| self.has_header || position > 0),
                 });
             }
             row += 1;
+        }
+        if self.is_file
+            && self.has_header
+            && let Some((row, column)) = rows.find_grand_total(is_short)
+            && let Err(at) = marks.binary_search_by_key(&row, |known| known.row)
+        {
+            let inverted_column = self.forces_quotes.then_some(column);
+            marks.insert(
+                at,
+                Mark { number_column: Some(column), inverted_column, ..Mark::new(row) },
+            );
         }
         if is_unmarkable && !self.has_early_mark {
             self.add_early_mark(&rows, &mut marks);
@@ -219,6 +246,40 @@ impl<'a> Rows<'a> {
         if !has_label || self.has_plain_word(row, delimiter) {
             return None;
         }
+        self.find_number(row, is_short)
+    }
+
+    /// The only row without a key, if it is like the grand total of a ROLLUP, and the column of a
+    /// number that can mark it.
+    fn find_grand_total(&self, is_short: bool) -> Option<(usize, usize)> {
+        let keys = self.batch.columns().first().filter(|keys| keys.null_count() == 1)?;
+        let row = (0..keys.len()).find(|row| keys.is_null(*row))?;
+        if self.cells(row).next().is_some() {
+            return None;
+        }
+        let column = self.find_number(row, true)?;
+        let numbers = cast(self.batch.column(column), &DataType::Float64).ok()?;
+        let numbers = numbers.as_primitive::<Float64Type>();
+        let total = numbers.value(row).abs();
+        // A long result keeps each of its marks, so it needs more evidence.
+        let is_largest = numbers.iter().flatten().all(|number| number.abs() <= total);
+        (is_short || is_largest).then_some((row, column))
+    }
+
+    fn has_label(&self, row: usize) -> bool {
+        self.cells(row).any(|cell| total_label(cell).is_some())
+    }
+
+    /// The column of a number, or else of a string that is read as one.
+    fn find_any_number(&self, row: usize) -> Option<usize> {
+        self.find_number(row, true).or_else(|| {
+            let mut columns = self.strings.iter();
+            let found = columns.find(|(_, it)| it.is_valid(row) && is_typed(it.value(row)));
+            found.map(|(idx, _)| *idx)
+        })
+    }
+
+    fn find_number(&self, row: usize, is_short: bool) -> Option<usize> {
         let find = |has_type: fn(&DataType) -> bool| {
             let mut columns = self.batch.columns().iter().zip(self.batch.schema_ref().fields());
             // A name such as `2024` is recognized by quotes that the values below it do not have.

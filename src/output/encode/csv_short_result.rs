@@ -2,10 +2,12 @@
 //!
 //! Marks go on every row that the reader might skip. But scripts compare the text of short results,
 //! and some programs read a quoted NULL as a string. A result that fits in the reader's sample is
-//! therefore sniffed, and keeps its marks only if a row would be lost without them.
+//! therefore sniffed, and keeps its marks only if a row would be lost without them. A file also
+//! keeps them if its totals would be in doubt.
 
 use std::io::{self, Write};
 
+use swath_common::notes::FileNote;
 use swath_common::units::BOM;
 use swath_formats::csv::SAMPLE_LEN_BYTES;
 use swath_formats::csv::dialect::CsvOptions;
@@ -15,6 +17,7 @@ use swath_formats::csv::sniff::{detect_encoding, sniff};
 pub(super) struct ShortResult<W> {
     out: W,
     column_count: usize,
+    is_file: bool,
     /// `None` once the result is too long.
     plain: Option<PlainText>,
     held: Vec<u8>,
@@ -36,12 +39,13 @@ impl<W: Write> ShortResult<W> {
         header: Option<Vec<u8>>,
         column_count: usize,
         has_byte_order_mark: bool,
+        is_file: bool,
     ) -> io::Result<Self> {
         out.write_all(header.as_deref().unwrap_or_default())?;
         let start = if has_byte_order_mark { BOM.to_string() } else { String::new() };
         let text = header.map(|header| [start.into_bytes(), header].concat());
         let plain = text.map(|text| PlainText { written_len: text.len(), text, row_count: 0 });
-        Ok(ShortResult { out, column_count, plain, held: Vec::new() })
+        Ok(ShortResult { out, column_count, is_file, plain, held: Vec::new() })
     }
 
     /// Whether the rows so far keep their marks only if they need them.
@@ -80,7 +84,9 @@ impl<W: Write> ShortResult<W> {
 
     pub(super) fn finish(&mut self) -> io::Result<()> {
         self.out.write_all(match &self.plain {
-            Some(plain) if !self.held.is_empty() && plain.reads_back(self.column_count) => {
+            Some(plain)
+                if !self.held.is_empty() && plain.reads_back(self.column_count, self.is_file) =>
+            {
                 &plain.text[plain.written_len..]
             }
             _ => &self.held,
@@ -90,11 +96,13 @@ impl<W: Write> ShortResult<W> {
 }
 
 impl PlainText {
-    fn reads_back(&self, column_count: usize) -> bool {
+    fn reads_back(&self, column_count: usize, is_file: bool) -> bool {
         let options = CsvOptions::default();
         let encoding = detect_encoding(&self.text, false, &options);
         sniff("", &self.text, false, encoding, &options).is_ok_and(|found| {
-            found.names.len() == column_count
+            let is_in_doubt = is_file && found.notes.iter().any(FileNote::doubts_totals);
+            !is_in_doubt
+                && found.names.len() == column_count
                 && found.row_count + usize::from(found.dialect.header) == self.row_count + 1
         })
     }

@@ -25,7 +25,7 @@ use swath_common::arrow_serde;
 use swath_common::logical_type::{LogicalType, marked_type};
 use swath_formats::parquet::ParquetLayout;
 use swath_formats::parquet::original::{map_leaf_types, value_field};
-use swath_formats::parquet::raw_types::has_raw_values;
+use swath_formats::parquet::raw_types::{has_raw_values, without_time_marks};
 
 use super::parquet_nodes::{deserialize_node, optional_node, serialize_node, with_ids_of};
 
@@ -74,10 +74,14 @@ impl ParquetTemplate {
             let node =
                 file.schema().get_fields().iter().find(|node| node.name() == field.name())?;
             let (_, hint) = hints.as_ref()?.fields().find(field.name())?;
-            let [field, hint] = [field, hint].map(Arc::clone);
+            if has_raw_values(field) {
+                return None;
+            }
+            let field = without_time_marks(field);
+            let hint = Arc::clone(hint);
             let (node, logical_type) =
                 (Arc::clone(node), footer.logical_types().get(field.name()).cloned());
-            (!has_raw_values(&field)).then_some(Column { field, hint, node, logical_type })
+            Some(Column { field, hint, node, logical_type })
         });
         let mut pairs = file.key_value_metadata().into_iter().flatten();
         ParquetTemplate {

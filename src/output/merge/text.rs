@@ -15,7 +15,7 @@ use datafusion::arrow::array::AsArray;
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use encoding_rs::UTF_8;
 use swath_common::error::{Error, Result};
-use swath_common::notes::Notes;
+use swath_common::notes::{FileNote, Notes};
 use swath_common::units::BOM;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::csv::dialect::Dialect;
@@ -54,6 +54,10 @@ impl Key {
         let mut columns: Vec<_> = layout.columns.iter().map(|column| column.name.clone()).collect();
         if columns.is_empty() {
             return Ok(Err("the file has no columns".into()));
+        }
+        // In a file that swath has named, they would be data.
+        if layout.notes.iter().any(FileNote::doubts_totals) {
+            return Ok(Err("the file has rows that look like totals or a footer".into()));
         }
         if layout.csv().is_none() {
             columns.sort();

@@ -58,10 +58,31 @@ pub(crate) fn resolve_null_word(directory: &str, null_word_keys: &BTreeSet<Strin
     }
 }
 
-/// Whether a string of digits is an identifier, such as a postal code, rather than a number. Only
-/// months, days and hours are numbers with a leading zero.
+/// Whether a string of digits is an identifier, such as a postal code, rather than a number,
+/// whatever its key is. For two digits, see [`is_code_of_key`].
 pub fn is_code(value: &str) -> bool {
     value.starts_with('+') || value.starts_with('0') && value.len() > "01".len()
+}
+
+/// The usual names of keys whose numbers are padded to two digits.
+pub const DATE_PARTS: [&str; 10] =
+    ["quarter", "month", "week", "day", "hour", "minute", "mm", "dd", "hh", "hr"];
+/// Abbreviations, translations and rarer parts.
+const OTHER_DATE_PARTS: &str = "d date dom dow dt dy h m mi min mn mnth mo mon mth q qtr sec \
+    second ss w wk ww y year yr yy dia giorno heure hora jour mes mese mois monat stunde woche";
+
+/// Whether a value is an identifier under this key: `state=06` is, and `month=06` is not.
+pub fn is_code_of_key(key: &str, value: &str) -> bool {
+    is_code(value) || matches!(value.as_bytes(), [b'0', b'0'..=b'9']) && !names_date_part(key)
+}
+
+fn names_date_part(key: &str) -> bool {
+    let is_date_part = |word: &str| {
+        let mut long = DATE_PARTS.into_iter().filter(|part| part.len() > "mm".len());
+        long.any(|part| word.starts_with(part) || word.ends_with(part))
+            || DATE_PARTS.into_iter().chain(OTHER_DATE_PARTS.split(' ')).any(|part| part == word)
+    };
+    key.to_lowercase().split(|c: char| !c.is_alphabetic()).any(is_date_part)
 }
 
 /// The name `key=value`, escaped so that a reader gets the value back.

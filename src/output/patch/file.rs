@@ -147,6 +147,12 @@ struct RowGroup<'a> {
 impl RowGroup<'_> {
     /// The new chunks of a top-level column. `may_delete` is true if any row group may lose rows.
     fn patch(&self, column: &Column, may_delete: bool) -> Result<Vec<(Chunk, ColumnCloseResult)>> {
+        if let Some(assignment) = column.assignment {
+            for edits in &self.edits {
+                let values = edits.columns[assignment].values.as_ref();
+                self.original.check_calendar(column.field.name(), values)?;
+            }
+        }
         let runs = self.find_runs(column)?;
         let stored = self.original.footer.metadata.row_group(self.index);
         let mut converted = self.convert_old_values(column)?.leaves.into_iter();

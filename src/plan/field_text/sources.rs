@@ -8,8 +8,9 @@ use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::utils::grouping_set_to_exprlist;
 use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan, TableScan};
 use swath_common::traverse::Traverse;
-use swath_functions::cast::implicit::{self, Mode};
+use swath_functions::cast::implicit;
 use swath_functions::datetime::units::{Extent, extent_of, is_current_time, is_fine_literal};
+use swath_functions::string::number_key;
 
 use super::nesting::{Nesting, Path, path_before_cast};
 use super::{passed_operands, printed_operand};
@@ -22,8 +23,6 @@ pub enum Source<'a> {
     /// A field of the structs or maps in such a column, by its position at each level.
     Part(&'a TableScan, usize, Vec<usize>),
     Literal(&'a ScalarValue),
-    /// A number that a CASE has turned into a string.
-    PrintedNumber,
     /// A TIMESTAMP literal with nanoseconds, or the current time.
     ConstantTime(&'a Expr),
     Computed,
@@ -47,6 +46,8 @@ pub struct Trace<'a> {
     pub sources: Vec<Source<'a>>,
     /// The nodes that it passes.
     pub nodes: Vec<&'a LogicalPlan>,
+    /// Whether the value is the sort key of a number that is kept as a string.
+    pub is_number_key: bool,
 }
 
 /// The sources of an expression over the columns of `inputs`, the innermost query first. `anchors`
@@ -67,7 +68,9 @@ pub fn trace<'a>(
     reach: Reach,
 ) -> Trace<'a> {
     let (outer, parameters, pending) = (inputs.to_vec(), Vec::new(), Vec::new());
-    let mut search = Search { reach, outer, anchors, parameters, pending, found: Trace::default() };
+    let found = Trace::default();
+    let mut search =
+        Search { reach, outer, anchors, parameters, pending, found, is_number_key: None };
     search.visit_expr(value, &[], inputs);
     // The references to a CTE share its nodes.
     let mut visited = HashSet::new();
@@ -77,7 +80,7 @@ pub fn trace<'a>(
             search.visit_column(plan, idx, &path);
         }
     }
-    search.found
+    Trace { is_number_key: search.is_number_key == Some(true), ..search.found }
 }
 
 /// The constant that decides which unit a timestamp needs, if it comes only from constants.
@@ -88,10 +91,7 @@ pub fn find_constant_time(value: &Expr, inputs: &[&LogicalPlan]) -> Option<Expr>
         _ => None,
     });
     let constants = constants.collect::<Option<Vec<_>>>()?.into_iter();
-    // A number that is cast to a timestamp may count nanoseconds.
-    let is_number = |it: &Expr| it.as_literal().is_some_and(|it| it.data_type().is_numeric());
-    let rank = |it: &Expr| (is_number(it), is_fine_literal(it), extent_of(it) != Extent::Near);
-    constants.max_by_key(rank).filter(|it| !is_number(it))
+    constants.max_by_key(|it| (is_fine_literal(it), extent_of(it) != Extent::Near))
 }
 
 struct Search<'a> {
@@ -103,6 +103,8 @@ struct Search<'a> {
     parameters: Vec<(&'a String, &'a Expr)>,
     pending: Vec<(&'a LogicalPlan, usize, Path)>,
     found: Trace<'a>,
+    /// What the outermost function of [`number_key`] returns, once one is found.
+    is_number_key: Option<bool>,
 }
 
 impl<'a> Search<'a> {
@@ -131,9 +133,6 @@ impl<'a> Search<'a> {
             Expr::Literal(value, _) if path.is_empty() => {
                 self.found.sources.push(Source::Literal(value));
             }
-            _ if Mode::from_cast(expr) == Some(Mode::Printed) => {
-                self.found.sources.push(Source::PrintedNumber);
-            }
             _ if is_fine_literal(expr) || is_current_time(expr) => {
                 self.found.sources.push(Source::ConstantTime(expr));
             }
@@ -145,6 +144,9 @@ impl<'a> Search<'a> {
     }
 
     fn visit_operands(&mut self, expr: &'a Expr, path: &[usize], inputs: &[&'a LogicalPlan]) {
+        if let Expr::ScalarFunction(call) = expr {
+            self.is_number_key = self.is_number_key.or(number_key::returns_key(call.name()));
+        }
         let type_of = |value: &Expr| inputs.iter().find_map(|it| value.get_type(it.schema()).ok());
         let (depth, is_exact) = (self.parameters.len(), self.reach == Reach::Values);
         let mut operands: Vec<(&'a Expr, Path)> = match (expr, Nesting::from_call(expr)) {

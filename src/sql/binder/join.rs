@@ -7,7 +7,6 @@ use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, JoinType, LogicalPlan, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 use swath_common::error::{Error, ErrorCode};
-use swath_common::notes::Difference;
 use swath_functions::cast::common_type::Context;
 use swath_plan::outer_refs::outer_columns;
 
@@ -192,8 +191,12 @@ impl Binder<'_> {
             }
             ast::JoinConstraint::On(_) | ast::JoinConstraint::None => Vec::new(),
         };
-        let is_natural = matches!(constraint, ast::JoinConstraint::Natural);
-        self.remark_if(is_natural && names.is_empty(), Difference::NaturalCrossJoin);
+        if matches!(constraint, ast::JoinConstraint::Natural) && names.is_empty() {
+            return Err(Error::sql("the tables of the NATURAL JOIN have no common column")
+                .hint("to join columns with different names: JOIN ... ON a.x = b.y")
+                .hint("for every pair of rows: CROSS JOIN")
+                .into());
+        }
         let mut seen = HashSet::new();
         names.retain(|name| seen.insert(name.value.to_lowercase()));
         let mut keys = Vec::new();

@@ -53,8 +53,8 @@ use datafusion::sql::sqlparser::tokenizer::Span;
 use swath_common::error::{Error, Place};
 use swath_common::notes::Difference;
 use swath_functions::bounds::Bounds;
+use swath_plan::input_order;
 use swath_plan::outer_refs::outer_columns;
-use swath_plan::{input_order, printed_numbers};
 
 use self::change::{BoundChange, ChangedTable};
 pub(crate) use self::columns::{has_columns, has_packed_operands};
@@ -162,7 +162,6 @@ pub fn bind(
         outer_aggregates: Vec::new(),
         outer_reference_count: 0,
         uses_column0: false,
-        prints_numbers: Cell::new(false),
         numbers_rows: Cell::new(false),
         alias_uses: AliasUses::default(),
         call_sites: HashMap::new(),
@@ -172,9 +171,6 @@ pub fn bind(
     environment.tables.values().flatten().for_each(|it| binder.requests.add_table(&*it.provider));
     let bound = binder.bind_statement(statement);
     let requests = std::mem::take(&mut binder.requests.list);
-    if let (Ok(bound), true) = (&bound, binder.prints_numbers.get() && requests.is_empty()) {
-        printed_numbers::report_order(bound.first_plan(), environment.state.config_options());
-    }
     if let (Ok(bound), true) = (&bound, binder.numbers_rows.get()) {
         let numbers_join = input_order::follows_order_of_join(bound.first_plan());
         binder.remark_if(numbers_join, Difference::JoinOrder);
@@ -234,8 +230,6 @@ struct Binder<'a> {
     outer_reference_count: usize,
     /// Whether `column0` is a synonym in this statement; see `expr/numbered_columns.rs`.
     uses_column0: bool,
-    /// Whether a CASE turns numbers into strings; see [`printed_numbers`].
-    prints_numbers: Cell<bool>,
     /// Whether a window has neither PARTITION BY nor ORDER BY.
     numbers_rows: Cell<bool>,
     alias_uses: AliasUses,

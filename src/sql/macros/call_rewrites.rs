@@ -10,6 +10,7 @@ use datafusion::sql::sqlparser::ast::{
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_functions::list::aggregate::{AGGREGATES, QUANTILE};
 use swath_functions::registry::{Property, has_property};
+use swath_functions::string::regexp_extract::NAMED_GROUPS;
 use swath_functions::window::general::Positional;
 
 use super::builtin::find_builtin;
@@ -211,18 +212,17 @@ pub(super) fn rewrite_list_aggregate(function: &mut Function) -> Result<()> {
     Ok(())
 }
 
-/// Rejects `histogram(DISTINCT x, bins)`, whose macro would count distinct bins instead of values.
-pub(super) fn check_binned_histogram(function: &Function) -> Result<()> {
-    let FunctionArguments::List(list) = &function.args else { return Ok(()) };
-    if list.duplicate_treatment == Some(DuplicateTreatment::Distinct)
-        && list.args.len() == 2
-        && ["histogram", "histogram_exact"]
-            .contains(&function.name.to_string().to_lowercase().as_str())
-    {
-        return Err(Error::unsupported("DISTINCT in a histogram with bins")
-            .hint("remove the duplicates in a subquery: FROM (SELECT DISTINCT x FROM t)"));
+/// Gives a call with DISTINCT the macro for that, if its function has one. The ordinary macro of
+/// `weighted_avg` would remove repeated products instead of repeated rows.
+pub(super) fn choose_distinct_macro(function: &mut Function) {
+    let FunctionArguments::List(list) = &function.args else { return };
+    if list.duplicate_treatment != Some(DuplicateTreatment::Distinct) {
+        return;
     }
-    Ok(())
+    let name = format!("swath_distinct_{}", function.name.to_string().to_lowercase());
+    if find_builtin(&name, list.args.len()).is_some() {
+        function.name = build::object_name(&name);
+    }
 }
 
 /// Rewrites `quantile_cont(x, [0.1, 0.9])` to a list with one call per fraction. Without values,
@@ -263,7 +263,7 @@ pub(super) fn extract_named_groups(function: &str, args: &[Expr], names: &[Expr]
         build::call("named_struct", fields)
     };
     if function == "regexp_extract" {
-        return record(&group);
+        return build::call(NAMED_GROUPS, [record(&group)]);
     }
     let matches = build::call("arrays_zip", (0..names.len()).map(group));
     let field = |idx: usize| {

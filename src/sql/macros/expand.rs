@@ -18,7 +18,7 @@ use swath_functions::registry::{Property, has_property};
 use super::arguments::{check_names, plain_args, split_args, substitute_args};
 use super::builtin::find_builtin;
 use super::call_rewrites::{
-    cast_series_step, check_binned_histogram, extract_named_groups, hoist_null_treatment,
+    cast_series_step, choose_distinct_macro, extract_named_groups, hoist_null_treatment,
     resolve_variadic_alias, rewrite_list_aggregate, rewrite_method_chain, rewrite_ordered_set,
     split_quantile_list,
 };
@@ -183,9 +183,9 @@ impl Expander<'_> {
         rewrite_ordered_set(function);
         if !self.is_replaced(&function.name.to_string().to_lowercase()) {
             resolve_variadic_alias(function);
+            choose_distinct_macro(function);
         }
         rewrite_list_aggregate(function)?;
-        check_binned_histogram(function)?;
         let Some((mut args, mut named)) = plain_args(function) else { return Ok(()) };
         let mut name = function.name.clone();
         let lower = written_name(&name).to_lowercase();
@@ -363,6 +363,8 @@ impl Expander<'_> {
                 return;
             }
             count += 1;
+            // Repeated rows do not change which is the first, and its window accepts no DISTINCT.
+            let distinct = if is_called(inner, "first_value") { None } else { distinct };
             if let FunctionArguments::List(list) = &mut inner.args {
                 order.iter().for_each(|clause| add_clause(&mut list.clauses, clause));
                 list.duplicate_treatment = list.duplicate_treatment.or(distinct);

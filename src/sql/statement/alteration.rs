@@ -164,7 +164,10 @@ impl Alteration {
                     .hint("drop the column, and add it again"));
             }
             ColumnChange::Default(value) => {
-                self.declared.columns[idx].default = value.as_deref().map(StoredExpr::new)
+                let column = &mut self.declared.columns[idx];
+                column.default = value.as_deref().map(StoredExpr::new);
+                // Without its sequence, it is an ordinary column.
+                column.is_always_identity = false;
             }
             ColumnChange::Type(data_type, using) => {
                 self.check_no_dependent(idx, "change the type of")?;

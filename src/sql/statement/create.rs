@@ -72,6 +72,19 @@ impl CreateTable {
         }
     }
 
+    /// Removes its foreign keys, and returns whether it had any.
+    pub fn remove_foreign_keys(&mut self) -> bool {
+        let is_key = |it: &mut TableConstraint| matches!(it, TableConstraint::ForeignKey(_));
+        let mut count = self.constraints.extract_if(.., is_key).count();
+        for column in &mut self.columns {
+            let keys = column
+                .options
+                .extract_if(.., |it| matches!(it.option, ColumnOption::ForeignKey(_)));
+            count += keys.count();
+        }
+        count > 0
+    }
+
     /// A query without rows that has its columns. A generated one needs no declared type.
     pub fn select_no_rows(&self) -> Query {
         let is_location = as_location(&self.name).is_some();

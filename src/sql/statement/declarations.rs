@@ -3,7 +3,8 @@
 
 use datafusion::arrow::datatypes::{FieldRef, Schema};
 use datafusion::sql::sqlparser::ast::{
-    ColumnDef, ColumnOption, ColumnOptionDef, Expr, Ident, IndexColumn, NullsDistinctOption,
+    ColumnDef, ColumnOption, ColumnOptionDef, ConstraintCharacteristics, DeferrableInitial, Expr,
+    ForeignKeyConstraint, GeneratedAs, Ident, IndexColumn, NullsDistinctOption, ReferentialAction,
     TableConstraint,
 };
 use swath_common::error::{Error, ErrorCode, Result};
@@ -39,6 +40,8 @@ pub struct DeclaredColumn {
     pub comment: Option<String>,
     /// The expression of a generated column.
     pub generated: Option<StoredExpr>,
+    /// GENERATED ALWAYS AS IDENTITY: its values come only from its default.
+    pub is_always_identity: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -142,13 +145,26 @@ impl Declarations {
                 ColumnOption::NotNull => self.columns[idx].is_not_null = true,
                 ColumnOption::Default(it) => self.columns[idx].default = Some(StoredExpr::new(it)),
                 ColumnOption::Comment(text) => self.columns[idx].comment = Some(text.clone()),
-                ColumnOption::PrimaryKey(_) => self.add_key(name.as_ref(), vec![idx], true)?,
-                ColumnOption::Unique(_) => self.add_key(name.as_ref(), vec![idx], false)?,
-                ColumnOption::Check(check) => self.add_check(name.as_ref(), &check.expr)?,
-                ColumnOption::Generated { generation_expr, .. } => {
-                    self.columns[idx].generated = generation_expr.as_ref().map(StoredExpr::new)
+                ColumnOption::PrimaryKey(key) => {
+                    check_immediate(key.characteristics.as_ref())?;
+                    self.add_key(name.as_ref(), vec![idx], true)?;
                 }
-                ColumnOption::ForeignKey(_) => note_foreign_key(notes),
+                ColumnOption::Unique(key) => {
+                    check_immediate(key.characteristics.as_ref())?;
+                    self.add_key(name.as_ref(), vec![idx], false)?;
+                }
+                ColumnOption::Check(check) if check.enforced == Some(false) => {
+                    return Err(Error::unsupported("CHECK with NOT ENFORCED")
+                        .hint("remove NOT ENFORCED, or the whole constraint"));
+                }
+                ColumnOption::Check(check) => self.add_check(name.as_ref(), &check.expr)?,
+                ColumnOption::Generated { generation_expr: Some(value), .. } => {
+                    self.columns[idx].generated = Some(StoredExpr::new(value));
+                }
+                ColumnOption::Generated { generated_as: GeneratedAs::Always, .. } => {
+                    self.columns[idx].is_always_identity = true;
+                }
+                ColumnOption::ForeignKey(key) => check_foreign_key(key, notes)?,
                 _ => {}
             }
         }
@@ -162,14 +178,15 @@ impl Declarations {
         notes: &Notes,
     ) -> Result<()> {
         match constraint {
-            TableConstraint::PrimaryKey(key) => self.add_key(
-                key.name.as_ref(),
-                key_columns(index_values(&key.columns), names)?,
-                true,
-            ),
+            TableConstraint::PrimaryKey(key) => {
+                check_immediate(key.characteristics.as_ref())?;
+                let columns = key_columns(index_values(&key.columns), names)?;
+                self.add_key(key.name.as_ref(), columns, true)
+            }
             TableConstraint::Unique(key)
                 if key.nulls_distinct != NullsDistinctOption::NotDistinct =>
             {
+                check_immediate(key.characteristics.as_ref())?;
                 self.add_unique(
                     key.name.as_ref().or(key.index_name.as_ref()),
                     index_values(&key.columns),
@@ -179,10 +196,7 @@ impl Declarations {
             TableConstraint::Check(check) if check.enforced != Some(false) => {
                 self.add_check(check.name.as_ref(), &check.expr)
             }
-            TableConstraint::ForeignKey(_) => {
-                note_foreign_key(notes);
-                Ok(())
-            }
+            TableConstraint::ForeignKey(key) => check_foreign_key(key, notes),
             other => Err(Error::unsupported(format!("the constraint `{other}`"))
                 .hint("use PRIMARY KEY (a), UNIQUE (a, b) or CHECK (a > 0)")),
         }
@@ -261,6 +275,9 @@ impl Declarations {
         for (item, column) in items.iter_mut().zip(&self.columns) {
             let generated = column.generated.iter();
             item.extend(generated.map(|value| format!(" GENERATED ALWAYS AS ({})", value.text)));
+            if column.is_always_identity {
+                item.push_str(" GENERATED ALWAYS AS IDENTITY");
+            }
             item.push_str(if column.is_not_null { " NOT NULL" } else { "" });
             item.extend(column.default.iter().map(|value| format!(" DEFAULT {}", value.text)));
             item.push_str(&format_comment(column.comment.as_deref()));
@@ -331,9 +348,34 @@ fn key_columns<'a>(
     Ok(positions)
 }
 
-fn note_foreign_key(notes: &Notes) {
-    notes.add(
-        NoteKind::NotWritten,
-        "FOREIGN KEY has no effect: references are not checked".to_string(),
-    );
+/// Rejects a key that would not be checked at the end of each statement.
+fn check_immediate(written: Option<&ConstraintCharacteristics>) -> Result<()> {
+    let clause = match written {
+        Some(it) if it.enforced == Some(false) => "NOT ENFORCED",
+        Some(it) if it.initially == Some(DeferrableInitial::Deferred) => "INITIALLY DEFERRED",
+        _ => return Ok(()),
+    };
+    Err(Error::unsupported(format!("a key that is {clause}"))
+        .hint(format!("remove {clause}; keys are checked at the end of each statement")))
+}
+
+/// Accepts a foreign key only if it asks for neither a check nor an action.
+fn check_foreign_key(key: &ForeignKeyConstraint, notes: &Notes) -> Result<()> {
+    use ReferentialAction::{Cascade, SetDefault, SetNull};
+    for (event, action) in [("DELETE", &key.on_delete), ("UPDATE", &key.on_update)] {
+        if let Some(action @ (Cascade | SetNull | SetDefault)) = action {
+            return Err(Error::unsupported(format!("a FOREIGN KEY with ON {event} {action}"))
+                .hint(
+                    "declare it NOT ENFORCED and without the action, and change both tables in one \
+                 transaction",
+                ));
+        }
+    }
+    if key.characteristics.as_ref().is_none_or(|it| it.enforced != Some(false)) {
+        return Err(Error::unsupported("enforcing a FOREIGN KEY")
+            .hint("to declare it without a check: REFERENCES parent (id) NOT ENFORCED"));
+    }
+    let message = "a FOREIGN KEY that is NOT ENFORCED is not stored with its table";
+    notes.add(NoteKind::NotWritten, message.to_string());
+    Ok(())
 }

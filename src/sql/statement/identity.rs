@@ -5,10 +5,17 @@ use datafusion::sql::sqlparser::ast::{
     SequenceOptions as SequenceNode, Value,
 };
 use swath_common::error::{Error, Result};
-use swath_common::notes::{NoteKind, Notes};
 
 use super::create::{CreateTable, SequenceOptions, is_identity};
 use crate::ast::build;
+
+const ALWAYS_IDENTITY: ColumnOption = ColumnOption::Generated {
+    generated_as: GeneratedAs::Always,
+    sequence_options: None,
+    generation_expr: None,
+    generation_expr_mode: None,
+    generated_keyword: true,
+};
 
 /// Whether the user has defined a type of this name, which then is not SERIAL.
 pub(crate) type IsDefined<'a> = &'a dyn Fn(&str) -> bool;
@@ -31,12 +38,27 @@ pub fn has_identity(table: &CreateTable, is_defined: IsDefined<'_>) -> bool {
     })
 }
 
-/// Removes what makes a column an identity, and returns the options of its sequence.
+/// Whether a column is an ALWAYS identity that names its sequence, as SHOW CREATE TABLE prints it.
+fn has_sequence(column: &ColumnDef) -> bool {
+    let is_nextval = |option: &ColumnOption| match option {
+        ColumnOption::Default(Expr::Function(call)) => {
+            call.name.to_string().eq_ignore_ascii_case("nextval")
+        }
+        _ => false,
+    };
+    column.options.iter().any(|it| it.option == ALWAYS_IDENTITY)
+        && column.options.iter().any(|it| is_nextval(&it.option))
+}
+
+/// Returns the options of the sequence that an identity column needs. Of what makes it an identity,
+/// only ALWAYS stays in the column.
 pub fn take_identity(
     column: &mut ColumnDef,
     is_defined: IsDefined<'_>,
-    notes: &Notes,
 ) -> Result<Option<SequenceOptions>> {
+    if has_sequence(column) {
+        return Ok(None);
+    }
     let serial = serial_type(column, is_defined);
     let identity = column.options.extract_if(.., |it| is_identity(&it.option)).last();
     if serial.is_none() && identity.is_none() {
@@ -59,8 +81,7 @@ pub fn take_identity(
         return Ok(Some(SequenceOptions::default()));
     };
     if generated_as == GeneratedAs::Always {
-        let message = format!("ALWAYS is not enforced: `{name}` also takes values that are given");
-        notes.add(NoteKind::NotWritten, message);
+        column.options.push(ColumnOptionDef { name: None, option: ALWAYS_IDENTITY });
     }
     Ok(Some(SequenceOptions::from_nodes(sequence_options.unwrap_or_default())))
 }

@@ -11,13 +11,13 @@ use swath_functions::cast::number_text::as_decimal;
 
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 
-/// `None` if the literal is a label among the branches, such as `'n/a'` or `'007'`, so that the
-/// other values become strings.
+/// `None` if the literal is a label among the branches, such as `'n/a'`, and no value of the other
+/// type.
 pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Option<DataType> {
     let parse = |target: &DataType| cast_constant(&ScalarValue::from(text), target);
     let is_long = || as_decimal(text).is_some_and(|it| it.len() > usize::from(DOUBLE_DIGITS));
     let is_label = match context {
-        Context::Branches if other.is_numeric() => number_type(text).is_none(),
+        Context::Branches if other.is_numeric() => parse(&DataType::Float64).is_none(),
         Context::Branches if text.contains(char::is_numeric) => false,
         Context::Branches | Context::Rows if other.is_temporal() || *other == DataType::Boolean => {
             !text.to_lowercase().ends_with("infinity") && parse(other).is_none()

@@ -62,7 +62,7 @@ pub(super) fn find_current(
         }
     }
     let (table, call) = (shown(root), format_scan(root, newest.1));
-    let guess = "so its highest version is read, which may not have been committed";
+    let guess = "so its highest version is read";
     let note = match hint {
         _ if newest.1 != base_name(&file) => Some(format!(
             "the Iceberg table {table} is read as of {}, but has newer metadata, which a catalog may have committed; to read that: {call}",

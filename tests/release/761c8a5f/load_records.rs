@@ -44,7 +44,7 @@ fn a_record_has_the_paths_and_the_notation_of_its_files() {
 
 #[test]
 fn a_duplicate_of_a_recorded_file_is_handled_as_requested() {
-    for (action, row_count) in [("warn", "0"), ("skip", "0"), ("load", "1")] {
+    for (action, row_count) in [("error", "ambiguous_input"), ("skip", "0"), ("load", "1")] {
         let fixtures = fixtures();
         let source = fixtures.path().join("raw/shop=north");
         fs::copy(source.join("a.csv"), source.join("c.csv")).expect("copied");

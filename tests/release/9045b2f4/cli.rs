@@ -14,7 +14,7 @@ const STATEMENTS: &[&str] = &[
     "COPY (SELECT 1 AS a) TO 'a.xlsx'; FROM read_xlsx('a.xlsx', fill_merged => true)",
     "COPY (SELECT 1) TO STDOUT (FORMAT csv)",
     "CREATE TABLE 'new/' (a BIGINT); COPY (SELECT 1 AS a) TO 'new' (APPEND)",
-    "COPY INTO 'new' FROM 'a.csv' (ON_CHANGED 'skip', ON_ERROR 'reject', REJECTS 'bad')",
+    "COPY INTO 'new' FROM 'a.csv' (ON_CHANGED 'skip', ON_ERROR 'reject', REJECTS 'bad', ON_UNRECORDED 'load')",
     "COPY INTO 'new' FROM 'a.csv' (ON_CHANGED 'reload', ALLOW_NEW_COLUMNS, FORCE)",
     "UPDATE 'new' AS n SET n.a = 2; DELETE FROM 'new' WHERE a = 1; TRUNCATE 'new'",
     "DESCRIBE HISTORY 'delta'; FROM 'delta' AT (VERSION => 0); OPTIMIZE 'delta'",

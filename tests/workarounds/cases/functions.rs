@@ -140,9 +140,9 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
-        name: "regr_count_distinct",
-        files: &["src/sql/desugar/expr/workarounds.rs"],
-        defect: "`regr_count` ignores DISTINCT.",
+        name: "ignored_distinct",
+        files: &["src/functions/aggregate/distinct_rows.rs"],
+        defect: "`regr_count`, `bit_xor` and `approx_percentile_cont` ignore DISTINCT.",
         sql: "SELECT regr_count(DISTINCT y, x) FROM (VALUES (1, 2), (1, 2)) t(y, x)",
         plain: Gives(Rows("2")),
         right: Rows("1"),

@@ -133,7 +133,8 @@ fn field_values<'t>(text: &'t str, fields: &Fields) -> Option<Vec<Element<'t>>> 
         return (values.len() == fields.len()).then_some(values);
     }
     let mut values = vec![None; fields.len()];
-    for (name, value) in split::split_struct(text)? {
+    // The first value of a repeated name counts, as in the JSON functions.
+    for (name, value) in split::split_struct(text)?.into_iter().rev() {
         values[find_field(fields, &name)?] = value;
     }
     Some(values)

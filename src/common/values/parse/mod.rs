@@ -15,6 +15,7 @@ mod interval;
 mod month_names;
 mod null_words;
 mod number;
+mod signed_number;
 mod spelling;
 
 use std::borrow::Cow;
@@ -38,6 +39,7 @@ pub use self::number::{
     DecimalShape, decimal_within, double_within, has_leading_zero, loses_digits, number_shape,
     parse_decimal, parse_double, parse_integer,
 };
+pub use self::signed_number::SignedNumber;
 pub use self::spelling::{Spelling, SpellingRule};
 use crate::logical_type::LogicalType;
 
@@ -66,6 +68,15 @@ pub struct Conversion {
     pub leading_zeros: LeadingZeros,
     /// A number that REAL would change does not fit it, nor an integer that DOUBLE would change.
     pub is_exact: bool,
+    /// A field such as `="007"` stands for the string in it.
+    #[serde(default)]
+    pub text_formulas: bool,
+}
+
+/// The string in a field such as `="007"`, which exports write so that a spreadsheet keeps it.
+pub fn strip_text_formula(text: &[u8]) -> Option<&[u8]> {
+    let inner = text.strip_prefix(b"=\"")?.strip_suffix(b"\"")?;
+    (!inner.contains(&b'"')).then_some(inner)
 }
 
 /// How `01234` is read in a column whose numeric type is not inferred from its file.

@@ -201,7 +201,7 @@ fn describe_ambiguity(template: &PathTemplate, file: &str, values: &[&str]) -> O
     let mut names = template.names.iter();
     let (name, key) = names.find_map(|name| Some((name, name.find_ambiguous_key(values)?)))?;
     let message = format!(
-        "{file} matches `path_keys` in more than one way; `{}` is read as {}",
+        "{file}: each key of `path_keys` takes as few characters as it can, so `{}` is {}",
         template.keys[key],
         quote_literal(values[key])
     );

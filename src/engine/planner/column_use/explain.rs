@@ -1,15 +1,13 @@
-//! The notes and errors that say why a column has the type that it has in a statement.
+//! The errors that say why a column has the type that it has in a statement.
 
 use datafusion::arrow::datatypes::DataType;
 use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place};
-use swath_common::notes::{NoteKind, NoteTag};
-use swath_dataset::columns::field_text::has_notation;
+use swath_common::notes::NoteTag;
 use swath_dataset::columns::stray_value::StrayValue;
 use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use swath_sql::binder::identifiers;
 
 use super::{Inference, InferredColumn, Inputs, OpenSource};
-use crate::planner::lineage::{Usage, Use};
 
 impl InferredColumn {
     /// Reads files the first time.
@@ -43,29 +41,6 @@ impl InferredColumn {
             false => format!("to read such values as NULL: {call}"),
         }
     }
-}
-
-/// Reports that a column of numbers or dates is sorted or compared as strings.
-pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
-    let has = |how: Use| usage.has(column.origin, &how);
-    let cause = match &column.inference {
-        Inference::MostlyTyped(majority) if has(Use::Ordered) => {
-            format!("{}; {}", column.describe_cause(), column.hint_stray_values(majority))
-        }
-        Inference::QuotedNumbers if has(Use::Ordered) => format!(
-            "`{}` holds strings that look like numbers; to read them as numbers: {}",
-            column.name(),
-            column.read_call(&DataType::Float64, "")
-        ),
-        Inference::Converted
-            if has(Use::OrderedAsText) && column.spec().is_some_and(has_notation) =>
-        {
-            format!("`{}` becomes VARCHAR where it is combined with strings", column.name())
-        }
-        _ => return,
-    };
-    let message = format!("values are compared alphabetically: {cause}");
-    column.source.dataset.notes.add(NoteKind::Widened, message);
 }
 
 /// Adds to an error that the type of this column causes why it has that type.

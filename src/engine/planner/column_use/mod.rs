@@ -8,6 +8,7 @@
 mod alternatives;
 mod explain;
 mod new_columns;
+mod order;
 mod overrides;
 mod text_fields;
 
@@ -172,7 +173,8 @@ impl Inputs {
             sources.iter().any(|source| !text_fields::find_fields(&source.dataset).is_empty())
                 && (planner.destination.is_table() || may_compare_columns(statement));
         let has_notes = planner.executor.notes.has_column_notes();
-        (!columns.is_empty() || may_type_fields || has_notes).then(|| {
+        let has_orders = sources.iter().any(|source| source.dataset.has_string_orders());
+        (!columns.is_empty() || may_type_fields || has_notes || has_orders).then(|| {
             Arc::new(Inputs {
                 statement: statement.clone(),
                 is_summary,
@@ -238,7 +240,10 @@ impl Inputs {
         }
         // Finding a stray value reads files.
         let _paused = planner.executor.timer.pause();
-        self.columns.iter().for_each(|column| explain::report_order(column, &usage));
+        self.check_order(&plan, &usage)?;
+        for query in writes {
+            self.check_order(&query.plan, &usage)?;
+        }
         self.usage.get_or_init(|| usage);
         Ok(plan)
     }

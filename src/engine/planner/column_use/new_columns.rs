@@ -68,7 +68,7 @@ fn check_date_order(dataset: &Dataset, column: usize) -> Result<()> {
     };
     let message = format!("cannot determine the order of day and month in `{}`", spec.name);
     let error = Error::data(message)
-        .with_code(ErrorCode::InvalidDatetimeFormat)
+        .with_code(ErrorCode::AmbiguousInput)
         .hint(format!("add {} to the read function", spec.date_order_options.join(" or ")))
         .hint("to store the dates as they are written, cast the column to VARCHAR");
     let has_column = |layout: &swath_formats::FileLayout| layout.position_of_column(spec).is_some();

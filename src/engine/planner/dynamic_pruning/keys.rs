@@ -61,7 +61,7 @@ pub(super) fn trace_to_scans<'a>(
 
 /// The value of an output column in one input of a node. `None` unless removing the input rows with
 /// some value removes only output rows with that value.
-fn input_value(
+pub(in crate::planner) fn input_value(
     node: &LogicalPlan,
     input_idx: usize,
     input: &LogicalPlan,
@@ -97,7 +97,7 @@ fn input_value(
 }
 
 /// `None` if a column has no replacement, or if the expression grows too much.
-pub(super) fn replace_columns(
+pub(in crate::planner) fn replace_columns(
     expr: &Expr,
     replace: &dyn Fn(&Column) -> Option<Expr>,
 ) -> Option<Expr> {

@@ -28,6 +28,7 @@ use swath_optimizer::passes::Passes;
 use swath_plan::inspect::any_node;
 
 use self::keys::partitioned_table;
+pub(super) use self::keys::{input_value, replace_columns};
 pub(super) use self::subplans::SharedPlans;
 use self::subqueries::inline_subqueries;
 use super::rebind::Planning;

@@ -430,7 +430,7 @@ impl Tracer<'_> {
     }
 }
 
-fn scanned_dataset(scan: &TableScan) -> Option<Arc<Dataset>> {
+pub(super) fn scanned_dataset(scan: &TableScan) -> Option<Arc<Dataset>> {
     let table = source_as_provider(&scan.source).ok()?;
     Some(Arc::clone(table.downcast_ref::<DatasetTable>()?.dataset()))
 }

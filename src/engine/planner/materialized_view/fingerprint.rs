@@ -159,6 +159,7 @@ fn dataset_version(dataset: &Dataset) -> Option<String> {
         // The schema and the partition values of the files cover these.
         schema: _,
         partitions: _,
+        repetitions: _,
         id: _,
         notes: _,
         in_flight: _,

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use futures::{StreamExt, stream};
 use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
-use swath_common::notes::{NoteKind, NoteTag, Notes};
-use swath_common::units::{format_counted, format_first};
+use swath_common::notes::{NoteKind, NoteTag};
+use swath_common::units::format_counted;
 use swath_dataset::columns::earlier_loads::EarlierLoads;
 use swath_dataset::listing::{LoadableFile, list_loadable};
 use swath_sql::ast::ObjectName;
@@ -15,13 +15,18 @@ use swath_sql::binder::identifiers::table_reference;
 use swath_sql::locations::sources::Source;
 use swath_storage::load_record::{FileEntry, Load, LoadRecord, Trace, concurrent_load};
 
+use super::ambiguity::{
+    duplicate_error, list_names, lookup_error, rewritten_error, undecided_error, unrecorded_error,
+};
 use super::columns::TargetColumns;
+use super::lookups::{NewLookup, find_new_lookups, list_lookups};
 use super::new_files::NewFiles;
 use super::options::{LoadOptions, OnUnrecorded};
 use super::query::{LoadQuery, Selection};
 use super::rejects::{remove_stale_rejects, save_rejects};
 use super::rewritten_partitions::RewrittenPartitions;
-use super::source::{is_target, report_choice};
+use super::sheets::check_sheets;
+use super::source::is_target;
 use super::unrecorded::UnrecordedRows;
 use crate::catalog::names::relation_key;
 use crate::planner::Planner;
@@ -29,9 +34,6 @@ use crate::runtime::shared::blocking;
 use crate::statements::find_table::{find_table, has_rows, names_files};
 use crate::statements::untyped_columns::check_typed;
 use crate::write::load_record::{path_of, read_record_at};
-
-/// The most files that a message names.
-const NAMED_FILES_MAX: usize = 3;
 
 /// What a load needs to know of its target.
 pub(super) struct LoadTarget<'a> {
@@ -65,6 +67,7 @@ pub(super) struct Loader {
     unrecorded: UnrecordedRows,
     /// The names of the new files that are recorded without their rows.
     only_recorded: HashSet<String>,
+    new_lookups: Vec<NewLookup>,
 }
 
 impl Loader {
@@ -92,16 +95,18 @@ impl Loader {
             storage,
             notes,
         )?;
+        let lookups = list_lookups(planner, &source, (directory, &rejects));
         let record = LoadRecord::decode(&parts)?;
         let (all_options, executor) =
             ((options.clone(), source.options.format.clone()), planner.executor.clone());
         let locations = source.locations.clone();
         let compare = move || {
+            let new_lookups = find_new_lookups(&lookups, &record, &executor)?;
             let files = NewFiles::compare(listed, &record, all_options, !has_conditions, executor)?;
             let partitions = RewrittenPartitions::find(&files, &locations);
-            Ok((files, partitions, record))
+            Ok((files, partitions, record, new_lookups))
         };
-        let (files, partitions, record) = blocking(compare).await?;
+        let (files, partitions, record, new_lookups) = blocking(compare).await?;
         let (table, options, selection) = (table.clone(), options.clone(), Selection::default());
         let location = directory.filter(|_| names_files(planner, &table)).map(Path::to_path_buf);
         let (unrecorded, only_recorded) = Default::default();
@@ -120,6 +125,7 @@ impl Loader {
             location,
             unrecorded,
             only_recorded,
+            new_lookups,
         })
     }
 
@@ -134,7 +140,7 @@ impl Loader {
     /// Reads a row of the target, if the record leaves open whether it has those of a new file.
     async fn find_unrecorded(&self, planner: &Planner<'_>) -> Result<UnrecordedRows> {
         let is_decided = match self.options.on_unrecorded {
-            OnUnrecorded::Warn => self.options.is_forced,
+            OnUnrecorded::Error => self.options.is_forced,
             OnUnrecorded::Load => true,
             OnUnrecorded::Record => false,
         };
@@ -201,10 +207,12 @@ impl Loader {
             (self, are_new) = self.read_selected().await?;
             if are_new {
                 self.selection.check_current(planner).await?;
+                self.check_selected()?;
                 let is_plan_outdated = self.exclude_only_recorded();
                 let has_files = self.loaded().next().is_some();
                 if !has_files || !is_plan_outdated {
                     if has_files {
+                        Box::pin(self.check_unrecorded(planner)).await?;
                         check_typed(planner, &self.table, || Ok(self.parts.clone())).await?;
                     }
                     return Ok((self, has_files.then_some(plan)));
@@ -219,6 +227,9 @@ impl Loader {
     async fn read_selected(mut self) -> Result<(Self, bool)> {
         blocking(move || {
             let are_new = self.files.read_selected(&self.selection)?;
+            if are_new {
+                self.loaded().try_for_each(|file| check_sheets(&self.files, file))?;
+            }
             Ok((self, are_new))
         })
         .await
@@ -248,29 +259,46 @@ impl Loader {
         self.only_recorded.len() > count
     }
 
-    fn describe_doubtful(&self) -> Option<String> {
-        let files: Vec<&LoadableFile> = self.doubtful().collect();
-        (!files.is_empty()).then(|| {
-            let (target, files) = (&self.shown, list_names(&files));
-            format!(
-                "{target} has rows that no load has recorded, which may be those of {files}; add the option ON_UNRECORDED 'load' to load such files, or 'record' to record them without their rows"
-            )
-        })
+    /// Fails if a selected file may be a copy, or would be recorded without some of its rows.
+    fn check_selected(&self) -> Result<()> {
+        let new = &self.files;
+        let duplicate = new.describe_first(|name, idx| {
+            let original = new.undecided_original(idx).filter(|_| self.takes(name))?;
+            Some(format!("{name} {}", new.describe(original)))
+        });
+        if let Some((name, message)) = duplicate {
+            let has_copies = new.originals.keys().any(|idx| new.skipped_original(*idx).is_some());
+            return Err(duplicate_error(message, name, has_copies));
+        }
+        if self.selection.is_undecided && !self.options.records_filtered {
+            let files = Vec::from_iter(self.loaded());
+            if !files.is_empty() {
+                return Err(undecided_error(&files));
+            }
+        }
+        Ok(())
     }
 
-    fn describe_rewritten(&self) -> Option<String> {
+    /// Fails if the target may have rows of a selected file that its record does not explain.
+    async fn check_unrecorded(&mut self, planner: &Planner<'_>) -> Result<()> {
+        if self.doubtful().next().is_some() {
+            let compared = self.unrecorded.compare(planner, &self.table, &self.selection).await;
+            compared.map_err(|error| self.name_files(error))?;
+        }
+        let files = Vec::from_iter(self.doubtful());
+        if !files.is_empty() {
+            if self.is_overtaken(planner)? {
+                return Err(concurrent_load());
+            }
+            return Err(unrecorded_error(&self.shown, &files));
+        }
         if self.options.is_forced || self.options.on_unrecorded == OnUnrecorded::Load {
-            return None;
+            return Ok(());
         }
         let is_new = |it: &&LoadableFile| !self.files.history.contains(it.entry.lineage);
         let files = self.loaded().filter(is_new).filter(|it| self.partitions.contains(&it.entry));
         let files = Vec::from_iter(files);
-        (!files.is_empty()).then(|| {
-            let (target, files) = (&self.shown, list_names(&files));
-            format!(
-                "a loaded file is gone from the partition of {files}, so its rows are doubled if that partition was written again; to replace the earlier rows, DELETE the partition from {target} and load its directory alone with the option FORCE; to keep them, add the option ON_UNRECORDED 'load'"
-            )
-        })
+        if files.is_empty() { Ok(()) } else { Err(rewritten_error(&self.shown, &files)) }
     }
 
     /// Adds the new files to an error that does not say which of them it is about.
@@ -285,11 +313,7 @@ impl Loader {
         if files.is_empty() {
             files.extend(self.files.candidates());
         }
-        let error = error.hint(format!("the statement was loading {}", list_names(&files)));
-        match self.describe_doubtful().filter(|_| error.code() == ErrorCode::UniqueViolation) {
-            Some(hint) => error.hint(hint),
-            None => error,
-        }
+        error.hint(format!("the statement was loading {}", list_names(&files)))
     }
 
     /// What the commit of the planned rows adds to the record.
@@ -304,7 +328,14 @@ impl Loader {
         files.extend(recorded.map(|it| FileEntry { has_named_rows: false, ..it.entry }));
         let has_new = self.loaded().next().is_some() || !self.only_recorded.is_empty();
         let settles = has_new && self.record.has_files() && self.record.is_incomplete();
-        let traces = Vec::from_iter(settles.then_some(Trace::SETTLED));
+        let mut traces = Vec::from_iter(settles.then_some(Trace::SETTLED));
+        for lookup in &self.new_lookups {
+            traces.push(lookup.content);
+            // The rows may be those of the lookup, which a later load may name first.
+            if has_new {
+                traces.push(lookup.address);
+            }
+        }
         let dataset = self.selection.dataset.as_deref().filter(|_| has_new);
         let columns =
             dataset.and_then(|it| Some(it.options.earlier_loads.as_ref()?.new_entries(it)));
@@ -322,14 +353,9 @@ impl Loader {
         let notes = &planner.executor.notes;
         self.files.report_skipped(notes);
         self.files.report_repeated(|name| self.takes(name), notes);
-        if let Some(message) = self.describe_doubtful() {
-            notes.add(NoteKind::Duplicate, message);
-        } else if let Some(message) = self.describe_rewritten() {
-            notes.add(NoteKind::Duplicate, message);
-        } else if self.record.has_files() && self.options.on_unrecorded == OnUnrecorded::Warn {
+        if self.record.has_files() && self.options.on_unrecorded == OnUnrecorded::Error {
             self.files.report_unknown_source(&self.shown, notes);
         }
-        self.report_undecided(notes, self.loaded());
         // A load that fails must leave no rejects.
         notes.check_fatal()?;
         let loaded: Vec<&LoadableFile> = self.loaded().collect();
@@ -340,27 +366,17 @@ impl Loader {
             .await
     }
 
-    fn report_undecided<'a>(&self, notes: &Notes, files: impl Iterator<Item = &'a LoadableFile>) {
-        if self.selection.is_undecided && !self.options.records_filtered {
-            let files = list_names(&Vec::from_iter(files));
-            let message = format!(
-                "a condition on partition keys or `filename` cannot be decided from the paths alone, so no later load takes the rows that it drops from {files}; filter on the paths first, in a condition of their own, or add the option RECORD_FILTERED"
-            );
-            notes.add(NoteKind::Skipped, message);
-        }
-    }
-
     /// Ends a load without rows. It records the files whose rows the target has.
     pub(super) async fn finish_empty(&self, planner: &mut Planner<'_>) -> Result<()> {
         self.files.report_skipped(&planner.executor.notes);
-        if self.files.loaded_before_count() > 0 {
-            report_choice(planner, &self.source);
-        }
-        let must_record = !self.only_recorded.is_empty();
-        if must_record {
-            let files =
-                self.files.candidates().filter(|it| self.only_recorded.contains(&it.file.name));
-            self.report_undecided(&planner.executor.notes, files);
+        let mut must_record = !self.only_recorded.is_empty();
+        if self.files.loaded_before_count() > 0
+            && let Some(lookup) = self.new_lookups.first()
+        {
+            if self.options.on_unrecorded == OnUnrecorded::Error {
+                return Err(lookup_error(&self.files.files[0].file.name, &lookup.name));
+            }
+            must_record = true;
         }
         planner.executor.notes.check_fatal()?;
         self.report_outcome(planner, 0);
@@ -399,8 +415,4 @@ impl Loader {
         }
         planner.executor.notes.set_outcome(outcome);
     }
-}
-
-fn list_names(files: &[&LoadableFile]) -> String {
-    format_first(files.iter().map(|it| it.file.name.clone()), NAMED_FILES_MAX)
 }

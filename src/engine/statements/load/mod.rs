@@ -6,6 +6,7 @@
 //! query      the query over those files; `selection` and `paths` find the files that it selects
 //! columns    whether the target takes its columns
 //! rows       the plan of the rows; `outputs` follows its columns back to the files
+//! ambiguity  the errors of a load that may double or forget rows
 //! loader     these steps in order, and what the commit adds to the record
 //! replace    the rows of changed files
 //! ```
@@ -13,9 +14,11 @@
 //! The source is listed once, and the query sees only the new files, in the versions of that
 //! listing. Invariant: a file is first recorded in the commit that adds its rows.
 
+mod ambiguity;
 mod columns;
 mod history;
 mod loader;
+mod lookups;
 mod new_files;
 mod options;
 mod outputs;
@@ -27,6 +30,7 @@ mod report;
 mod rewritten_partitions;
 mod rows;
 mod selection;
+mod sheets;
 mod source;
 mod unrecorded;
 
@@ -34,10 +38,9 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Field;
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_dataset::provider::FILENAME;
 use swath_sql::ast::{ObjectName, Query};
 use swath_sql::binder::definition::Definition;
-use swath_sql::binder::identifiers::{mentioned, table_references, view_key};
+use swath_sql::binder::identifiers::{table_references, view_key};
 use swath_sql::locations::sources::{Purpose, Source};
 use swath_sql::locations::view_location::only_table;
 use swath_sql::statement::copy::{CopyInto, WrittenOptions};
@@ -70,11 +73,9 @@ pub(super) async fn run_load(
     request: Request<'_>,
 ) -> Result<Planned> {
     let mut written = copy.options.clone();
-    let mut options = LoadOptions::take(&mut written)?;
+    let options = LoadOptions::take(&mut written)?;
     let mut query = Query::clone(&copy.query).into();
     planner.resolve(&mut query, request).await?;
-    options.may_use_names = mentioned(&query).contains(FILENAME)
-        || planner.inputs.sources.iter().any(|source| source.options.filename);
     if options.on_changed == OnChanged::Replace
         && table_references(&query).iter().any(|it| relation_key(it) == view_key(&copy.table))
     {

@@ -4,7 +4,9 @@
 //! same path, stamp and state                loaded; the file is not read
 //! same path, the content of its last load   loaded: it was touched or compressed
 //! same content and time, the original gone  loaded: it was renamed, or its source was moved
-//! same content otherwise                    a duplicate, with a warning
+//! same content and name, the original gone  loaded, if it was moved into a subdirectory
+//! same content, and the name of a copy      skipped
+//! same content otherwise                    a duplicate, which needs a decision
 //! same path, other content                  changed
 //! written by swath in place of other files  loaded if all of those are, changed if some may be
 //! ```
@@ -18,6 +20,7 @@ use swath_common::error::{Error, Result};
 use swath_common::parallel::in_parallel;
 use swath_dataset::REQUESTS_MAX;
 use swath_dataset::listing::LoadableFile;
+use swath_dataset::snapshot::copies::is_named_as_copy;
 use swath_dataset::snapshot::fingerprint::{Fingerprint, has_no_values};
 use swath_formats::FormatOptions;
 use swath_output::commit::{Origin, OriginFinder};
@@ -31,6 +34,8 @@ use crate::runtime::executor::Executor;
 
 /// A file that gets a new time before every load would otherwise grow the record without end.
 const ENTRIES_PER_FILE_MAX: usize = 4;
+/// With how many equal files the name of a file is compared.
+const COMPARED_NAMES_MAX: usize = 16;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Status {
@@ -63,11 +68,11 @@ pub(super) enum Change {
 /// The original of a duplicate.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Original {
+    /// The listed file at this position, and their names show that one is a copy.
+    Copied(usize),
     /// The listed file at this position.
     Listed(usize),
     Recorded,
-    /// A file of another source, all of whose files this one has under the same names.
-    Source,
     /// The same sheet was loaded with another `range`.
     OtherRange,
     /// An entry of version 1 has its size and time.
@@ -82,11 +87,11 @@ pub(super) struct NewFiles {
     pub(super) originals: HashMap<usize, Original>,
     pub(super) history: History,
     pub(super) options: LoadOptions,
-    /// For each content, the first listed file that has it.
-    holders: HashMap<u64, usize>,
+    /// For each content, the listed files that have it, with the loaded ones first.
+    holders: HashMap<u64, Vec<usize>>,
     /// The lineage and content of each loaded file that is listed.
     present: HashSet<(u64, u64)>,
-    format: FormatOptions,
+    pub(super) format: FormatOptions,
     /// The addresses of the files that swath wrote in place of loaded ones.
     replacements: HashSet<u64>,
     pub(super) executor: Executor,
@@ -149,11 +154,10 @@ impl NewFiles {
         let candidates = (0..self.files.len()).filter(|idx| self.is_candidate(*idx));
         let selected: Vec<usize> = candidates.filter(is_selected).collect();
         let chosen: Vec<usize> = self.unread().filter(is_selected).collect();
-        let has_named_rows = selection.file_names.column.is_some();
+        let has_named_rows = selection.name_column.is_some();
         if self.options.on_changed == OnChanged::Replace && !has_named_rows {
             return Err(no_filename_error());
         }
-        self.options.may_use_names &= selection.file_names.are_used;
         for &idx in &selected {
             self.files[idx].entry.has_named_rows = has_named_rows;
         }
@@ -183,7 +187,7 @@ impl NewFiles {
         let listed = &mut self.files[idx].entry;
         *listed = FileEntry { content, sheet, lineage, name, has_named_rows, ..*listed };
         self.statuses[idx] = status;
-        self.holders.entry(content).or_insert(idx);
+        self.holders.entry(content).or_default().push(idx);
         self.present.insert((lineage, content));
     }
 
@@ -217,10 +221,11 @@ impl NewFiles {
         rest.retain(|idx| !self.match_by_path(*idx));
         rest.retain(|idx| !self.match_by_time(*idx, &mut moved_sources));
         rest.retain(|idx| !self.match_in_moved_source(*idx, &moved_sources));
+        rest.retain(|idx| !self.match_filed(*idx));
         for &idx in &rest {
-            self.holders.entry(self.files[idx].entry.content).or_insert(idx);
+            self.holders.entry(self.files[idx].entry.content).or_default().push(idx);
         }
-        let (gone, copied_sources) = (Gone::find(self), self.find_copied_sources(&rest));
+        let gone = Gone::find(self);
         for idx in rest {
             let origin = origins.get(&idx).unwrap_or(&Origin::Original);
             let change = self.follow_earlier_version(idx, &moved_sources);
@@ -233,7 +238,7 @@ impl NewFiles {
             if self.statuses[idx] == Status::Recognized {
                 self.replacements.insert(self.files[idx].entry.address);
             }
-            match self.find_original(idx, &copied_sources, &gone) {
+            match self.find_original(idx, &gone) {
                 Some(original) if !self.statuses[idx].is_loaded() => {
                     if original == Original::OtherRange {
                         self.statuses[idx] = Status::New;
@@ -291,25 +296,16 @@ impl NewFiles {
         found.map(|it| self.identify(idx, it, Status::Moved)).is_some()
     }
 
-    /// The loaded sources that are repeated in full by these files, at least two of which have rows.
-    fn find_copied_sources(&self, files: &[usize]) -> HashSet<u32> {
-        let (mut copies, mut places) = (HashMap::<u32, Vec<usize>>::new(), HashSet::new());
-        for &idx in files {
-            let listed = self.files[idx].entry;
-            for it in self.history.at_place(listed).filter(|it| it.has_same_rows(&listed)) {
-                if it.source != listed.source && places.insert((it.source, it.place)) {
-                    copies.entry(it.source).or_default().push(idx);
-                }
-            }
-        }
-        for it in &self.history.entries {
-            if copies.contains_key(&it.source) && !places.contains(&(it.source, it.place)) {
-                copies.remove(&it.source);
-            }
-        }
-        copies
-            .retain(|_, files| files.iter().filter(|idx| self.has_values(**idx)).nth(1).is_some());
-        copies.into_keys().collect()
+    /// A move in a store keeps neither time nor inode, and nor does compression.
+    fn match_filed(&mut self, idx: usize) -> bool {
+        let file = &self.files[idx];
+        let is_original = |it: &&FileEntry| {
+            it.has_same_rows(&file.entry)
+                && !self.present.contains(&(it.lineage, it.content))
+                && file.is_filed_from(it)
+        };
+        let found = self.history.get(file.entry.content).find(is_original).copied();
+        found.map(|it| self.identify(idx, it, Status::Moved)).is_some()
     }
 
     /// Gives a file the lineage of its earlier version, if it has one.
@@ -334,19 +330,12 @@ impl NewFiles {
     }
 
     /// The other file that a file equals. Its own earlier versions do not count.
-    fn find_original(
-        &self,
-        idx: usize,
-        copied_sources: &HashSet<u32>,
-        gone: &Gone,
-    ) -> Option<Original> {
-        let (listed, history) = (self.files[idx].entry, &self.history);
+    fn find_original(&self, idx: usize, gone: &Gone) -> Option<Original> {
+        let listed = self.files[idx].entry;
+        let history = &self.history;
         let equal = || history.get(listed.content);
-        let is_copied =
-            |it: &FileEntry| copied_sources.contains(&it.source) && it.has_same_rows(&listed);
-        let original = match self.holders.get(&listed.content) {
-            _ if history.at_place(listed).any(is_copied) => Original::Source,
-            Some(&holder) if holder != idx => Original::Listed(holder),
+        let original = match self.find_listed_original(idx) {
+            Some(original) => original,
             _ if history.contains(listed.content) && equal().all(|it| it.range != listed.range) => {
                 return Some(Original::OtherRange);
             }
@@ -357,6 +346,30 @@ impl NewFiles {
             _ => return None,
         };
         self.has_values(idx).then_some(original)
+    }
+
+    /// The listed file that a file equals. A skipped copy is no original, so one of some equal
+    /// files is always left.
+    fn find_listed_original(&self, idx: usize) -> Option<Original> {
+        let file = &self.files[idx];
+        let holders = self.holders.get(&file.entry.content)?;
+        let is_original = |at: &usize| !matches!(self.originals.get(at), Some(Original::Copied(_)));
+        let originals = || holders.iter().copied().filter(is_original);
+        let earlier = originals().next().filter(|at| *at != idx);
+        let is_copied = |at: &usize| {
+            let other = &self.files[*at];
+            // Only their extensions differ.
+            let is_namesake = earlier == Some(*at)
+                && other.entry.source == file.entry.source
+                && other.entry.place == file.entry.place;
+            // The copy has arrived first, and stands for one file.
+            let is_loaded_copy = holders.len() == 2
+                && self.statuses[*at].is_loaded()
+                && is_named_as_copy(&other.file.name, &file.file.name);
+            is_namesake || is_loaded_copy || is_named_as_copy(&file.file.name, &other.file.name)
+        };
+        let copied = originals().filter(|at| *at != idx).take(COMPARED_NAMES_MAX).find(is_copied);
+        copied.map(Original::Copied).or(earlier.map(Original::Listed))
     }
 
     /// The status of a file by the files that it has replaced.
@@ -393,16 +406,22 @@ impl NewFiles {
     /// The original of a file that is skipped as a duplicate.
     pub(super) fn skipped_original(&self, idx: usize) -> Option<Original> {
         let original = *self.originals.get(&idx)?;
-        let is_skipped = match (self.options.on_duplicate, original) {
-            (OnDuplicate::Load, _) => false,
+        let is_skipped = match self.options.on_duplicate {
+            OnDuplicate::Load => false,
             // Its earlier rows are out of date, whatever it now equals.
             _ if self.is_replaced(idx) => false,
-            (OnDuplicate::Warn, Original::Listed(_) | Original::Recorded) => {
-                !self.options.may_use_names
-            }
-            _ => true,
+            OnDuplicate::Skip => true,
+            OnDuplicate::Error => matches!(original, Original::Copied(_)),
         };
         is_skipped.then_some(original)
+    }
+
+    /// The original of a file that may be a copy as well as new data.
+    pub(super) fn undecided_original(&self, idx: usize) -> Option<Original> {
+        let original = *self.originals.get(&idx)?;
+        let is_correction = self.is_replaced(idx) && !matches!(original, Original::Copied(_));
+        let is_undecided = self.options.on_duplicate == OnDuplicate::Error && !is_correction;
+        (is_undecided && self.is_candidate(idx)).then_some(original)
     }
 
     /// Whether swath wrote a file in place of loaded ones, so that it counts as loaded.

@@ -18,7 +18,7 @@ pub(super) enum OnChanged {
 #[derive(Default, Clone, Copy, PartialEq)]
 pub(super) enum OnDuplicate {
     #[default]
-    Warn,
+    Error,
     Skip,
     Load,
 }
@@ -27,7 +27,7 @@ pub(super) enum OnDuplicate {
 #[derive(Default, Clone, Copy, PartialEq)]
 pub(super) enum OnUnrecorded {
     #[default]
-    Warn,
+    Error,
     Load,
     Record,
 }
@@ -37,14 +37,12 @@ pub(super) struct LoadOptions {
     pub(super) on_changed: OnChanged,
     pub(super) on_duplicate: OnDuplicate,
     pub(super) on_unrecorded: OnUnrecorded,
-    /// Whether a file is recorded without a warning although a condition on its path drops rows.
+    /// Whether a file is recorded although a condition on its path drops rows.
     pub(super) records_filtered: bool,
     pub(super) on_error: Option<OnError>,
     pub(super) rejects: Option<String>,
     pub(super) allows_new_columns: bool,
     pub(super) is_forced: bool,
-    /// Whether the rows may depend on `filename`. Only the plan of the query shows if they do.
-    pub(super) may_use_names: bool,
 }
 
 impl LoadOptions {
@@ -61,14 +59,14 @@ impl LoadOptions {
                 ("on_changed", _) => {
                     return Err(value.wrong("'error', 'skip', 'reload' or 'replace'"));
                 }
-                ("on_duplicate", "warn") => options.on_duplicate = OnDuplicate::Warn,
+                ("on_duplicate", "error") => options.on_duplicate = OnDuplicate::Error,
                 ("on_duplicate", "skip") => options.on_duplicate = OnDuplicate::Skip,
                 ("on_duplicate", "load") => options.on_duplicate = OnDuplicate::Load,
-                ("on_duplicate", _) => return Err(value.wrong("'warn', 'skip' or 'load'")),
-                ("on_unrecorded", "warn") => options.on_unrecorded = OnUnrecorded::Warn,
+                ("on_duplicate", _) => return Err(value.wrong("'error', 'skip' or 'load'")),
+                ("on_unrecorded", "error") => options.on_unrecorded = OnUnrecorded::Error,
                 ("on_unrecorded", "load") => options.on_unrecorded = OnUnrecorded::Load,
                 ("on_unrecorded", "record") => options.on_unrecorded = OnUnrecorded::Record,
-                ("on_unrecorded", _) => return Err(value.wrong("'warn', 'load' or 'record'")),
+                ("on_unrecorded", _) => return Err(value.wrong("'error', 'load' or 'record'")),
                 ("record_filtered", _) => options.records_filtered = value.flag()?,
                 ("on_error", "error") => options.on_error = Some(OnError::Error),
                 ("on_error", "reject") => options.on_error = Some(OnError::Reject),
@@ -116,18 +114,18 @@ mod tests {
         ),
         (
             "ON_DUPLICATE 'action'",
-            "For a file with the content of another: `warn` (default), `skip` to record it as loaded, \
-             or `load`. `warn` skips the file, unless the query selects `filename`",
+            "For a file with the content of another: `error` (default), `skip` to record it as loaded, \
+             or `load`. Without the option, a file whose name shows a copy is skipped",
         ),
         (
             "ON_UNRECORDED 'action'",
-            "For a new file whose rows another statement may have added: `warn` (default) to load \
-             it with a warning, `load`, or `record` to record it without its rows. `load` also accepts \
-             a new file in a partition that has lost a loaded one",
+            "For a new file whose rows another statement may have added: `error` (default), \
+             `load`, or `record` to record it without its rows. `load` also accepts a new file in a \
+             partition that has lost a loaded one, and a new lookup beside a loaded file",
         ),
         (
             "RECORD_FILTERED",
-            "Do not warn of a condition on partition keys or `filename` that paths alone do not \
+            "Accept a condition on partition keys or `filename` that paths alone do not \
              decide. The files that may match count as loaded",
         ),
         (

@@ -20,28 +20,13 @@ use swath_sql::types::assignment::TargetColumn;
 use super::selection::loaded_dataset;
 use crate::planner::Planner;
 
-/// What the rows of a query keep of the names of their files.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct FileNames {
-    /// Whether a column is computed from them, so that equal files give different rows.
-    pub(super) are_used: bool,
-    /// The first column that has them unchanged.
-    pub(super) column: Option<usize>,
-}
-
-impl FileNames {
-    pub(super) fn find(plan: &LogicalPlan) -> Self {
-        let has_names =
-            |it: &LogicalPlan| Ok(loaded_dataset(it).is_some_and(|it| it.options.filename));
-        if matches!(plan.exists(has_names), Ok(false)) {
-            return FileNames::default();
-        }
-        let columns = || 0..plan.schema().fields().len();
-        FileNames {
-            are_used: columns().any(|idx| uses_name(plan, idx)),
-            column: columns().find(|idx| is_name(plan, *idx)),
-        }
+/// The first column of a query that has the names of the files unchanged.
+pub(super) fn find_name_column(plan: &LogicalPlan) -> Option<usize> {
+    let has_names = |it: &LogicalPlan| Ok(loaded_dataset(it).is_some_and(|it| it.options.filename));
+    if matches!(plan.exists(has_names), Ok(false)) {
+        return None;
     }
+    (0..plan.schema().fields().len()).find(|idx| is_name(plan, *idx))
 }
 
 /// The values of a column of a node, each with the position of the input that it refers to.
@@ -86,15 +71,15 @@ fn is_name(node: &LogicalPlan, idx: usize) -> bool {
     is_name_of_scan(node, idx) || !values.is_empty() && values.iter().all(is_copy)
 }
 
-fn uses_name(node: &LogicalPlan, idx: usize) -> bool {
-    let uses = |(at, value): &(usize, Expr)| {
-        let input = node.inputs()[*at];
-        let columns = value.column_refs().into_iter();
-        columns
-            .filter_map(|it| input.schema().maybe_index_of_column(it))
-            .any(|it| uses_name(input, it))
-    };
-    is_name_of_scan(node, idx) || values_of(node, idx).iter().any(uses)
+/// The column of the source that a column of a node has unchanged, other than `filename`.
+pub(super) fn find_source_column(node: &LogicalPlan, idx: usize) -> Option<String> {
+    if loaded_dataset(node).is_some() {
+        return (!is_name_of_scan(node, idx)).then(|| node.schema().field(idx).name().clone());
+    }
+    let values = values_of(node, idx);
+    let [(at, value)] = &values[..] else { return None };
+    let input = node.inputs()[*at];
+    find_source_column(input, find_copied(value, input)?)
 }
 
 /// Gives the rows of a file that lacks a column its default, as a load of that file alone would.

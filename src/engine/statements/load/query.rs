@@ -21,7 +21,7 @@ use swath_plan::inspect::{any_expr, any_node};
 use swath_sql::locations::sources::{Purpose, Source};
 
 use super::columns::TargetColumns;
-use super::outputs::FileNames;
+use super::outputs::find_name_column;
 use super::selection::{loaded_dataset, plan_selection, reads_source};
 use crate::catalog::names::relation_key;
 use crate::planner::Planner;
@@ -56,7 +56,10 @@ pub(super) struct Selection {
     timed_queries: Vec<LogicalPlan>,
     /// The old and new name of each column that the query renames, outermost first.
     pub(super) renamed: Vec<(String, String)>,
-    pub(super) file_names: FileNames,
+    /// The first column of the query that has `filename` unchanged.
+    pub(super) name_column: Option<usize>,
+    /// The first column of the source that the query stores unchanged, with that of the target.
+    pub(super) first_stored: Option<(String, Field)>,
 }
 
 impl Selection {
@@ -119,7 +122,8 @@ impl LoadQuery {
                 .hint(hint)
                 .into());
         }
-        let mut selection = Selection { file_names: FileNames::find(plan), ..Selection::default() };
+        let mut selection =
+            Selection { name_column: find_name_column(plan), ..Selection::default() };
         any_node(plan, |node| {
             if let LogicalPlan::Projection(projection) = node {
                 for (value, field) in projection.expr.iter().zip(projection.schema.fields()) {

@@ -69,7 +69,7 @@ pub(super) async fn replace_rows(
     if has_additions {
         writer.add_columns(&definition)?;
     }
-    let position = loader.selection.file_names.column.ok_or_else(no_filename_error)?;
+    let position = loader.selection.name_column.ok_or_else(no_filename_error)?;
     let column = definition.columns[positions[position]].field.name();
     if rows.schema().column_with_name(column).is_none() {
         let reason = format!("the table has no column `{column}` with the names of their files");

@@ -9,7 +9,7 @@ use super::options::{OnChanged, OnDuplicate};
 
 impl NewFiles {
     /// A sentence about the first file that `describe` has one for, with the name of that file.
-    fn describe_first(
+    pub(super) fn describe_first(
         &self,
         describe: impl Fn(&str, usize) -> Option<String>,
     ) -> Option<(&str, String)> {
@@ -51,13 +51,12 @@ impl NewFiles {
     }
 
     /// Says of a duplicate what it equals.
-    fn describe(&self, original: Original) -> String {
+    pub(super) fn describe(&self, original: Original) -> String {
         let reason = match original {
-            Original::Listed(idx) => {
+            Original::Copied(idx) | Original::Listed(idx) => {
                 return format!("has the same content as {}", self.files[idx].file.name);
             }
             Original::Recorded => "has the same content as a file that was loaded",
-            Original::Source => "has the same content as a file of a loaded directory",
             Original::OtherRange => "was loaded with another range of cells",
             Original::SameStamp => "has the size and time of a file that was loaded",
         };
@@ -74,18 +73,10 @@ impl NewFiles {
         let duplicates = self.describe_first(|name, idx| {
             Some(format!("skipped {name}, which {}", self.describe(self.skipped_original(idx)?)))
         });
-        match (duplicates, self.options.on_duplicate) {
-            (Some((_, message)), OnDuplicate::Warn) => {
-                let choice = "add the option ON_DUPLICATE 'load' to load such files, or 'skip' to record them as loaded";
-                notes.add(NoteKind::Duplicate, format!("{message}; {choice}"));
-            }
-            (Some((_, message)), OnDuplicate::Skip) => {
-                notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, message);
-            }
-            _ => {}
+        if let Some((_, message)) = duplicates {
+            notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, message);
         }
-        let wants_copies =
-            self.options.may_use_names || self.options.on_duplicate == OnDuplicate::Load;
+        let wants_copies = self.options.on_duplicate == OnDuplicate::Load;
         let moved = self.describe_first(|name, idx| {
             (wants_copies && self.statuses[idx] == Status::Moved)
                 .then(|| format!("skipped {name}, which was loaded from another path"))
@@ -95,21 +86,12 @@ impl NewFiles {
         }
     }
 
-    /// Reports the selected files whose rows the table may have already.
+    /// Reports the selected files whose earlier rows the table keeps.
     pub(super) fn report_repeated(&self, is_selected: impl Fn(&str) -> bool, notes: &Notes) {
-        let changed = self.describe_changed(&is_selected);
+        let changed = self.describe_changed(is_selected);
         if let (Some((_, message)), OnChanged::Reload) = (changed, self.options.on_changed) {
             let effect = "all rows were added, and earlier ones were kept; ON_CHANGED 'replace' deletes those";
             notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, format!("{message}; {effect}"));
-        }
-        let equal = self.describe_first(|name, idx| {
-            let original = *self.originals.get(&idx)?;
-            (self.is_candidate(idx) && is_selected(name))
-                .then(|| format!("loaded {name}, which {}", self.describe(original)))
-        });
-        if let (Some((_, message)), OnDuplicate::Warn) = (equal, self.options.on_duplicate) {
-            let choice = "add the option ON_DUPLICATE 'skip' to record such files without their rows, or 'load' if they are no copies";
-            notes.add(NoteKind::Duplicate, format!("{message}; {choice}"));
         }
     }
 
@@ -122,18 +104,7 @@ impl NewFiles {
         if self.options.is_forced || self.statuses.iter().enumerate().any(is_known) {
             return;
         }
-        let (listed, entries) = (&self.files[0].entry, &self.history.entries);
-        let is_usual = self.files.len() < self.history.old_entries.len()
-            || entries.iter().any(|it| {
-                it.source_parent == listed.source_parent || it.directory == listed.directory
-            });
         let message = format!("{target} has a load record, but none of these files is in it");
-        let cause = "the files were converted or exported again";
-        match is_usual {
-            true => notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, message),
-            false => {
-                notes.add(NoteKind::Duplicate, format!("{message}; rows are doubled if {cause}"))
-            }
-        }
+        notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, message);
     }
 }

@@ -15,7 +15,7 @@ use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::types::assignment::TargetColumn;
 
 use super::columns::TargetKind;
-use super::outputs::fill_defaults;
+use super::outputs::{fill_defaults, find_source_column};
 use super::query::LoadQuery;
 use crate::planner::assignment::{self, AssignedQuery, Conversion};
 use crate::planner::rebind::Planning;
@@ -51,6 +51,14 @@ impl LoadQuery {
         let query = planner.bind_plan(&bound.statement).await?;
         self.select_files(planner, &query.plan).await?;
         let names = bound.column_names(&query.plan);
+        let find_stored = |(idx, name): (usize, &String)| {
+            let field = self.target.existing().iter().find(|it| is_same_name(it.name(), name))?;
+            if field.data_type().is_nested() {
+                return None;
+            }
+            Some((find_source_column(&query.plan, idx)?, field.clone()))
+        };
+        self.selection.lock().first_stored = names.iter().enumerate().find_map(find_stored);
         let additions = self.target.find_additions(&names, query.plan.schema().fields());
         let (selection, notes) = (self.selection.lock().clone(), &planner.executor.notes);
         self.target.check((&names, &additions), is_filled, &selection, notes)?;
@@ -77,6 +85,7 @@ impl LoadQuery {
             table.extend(addition, given.and_then(|idx| query.logical_types.get(idx)?.clone()));
         }
         let positions = table.find_assigned(&names)?;
+        positions.iter().try_for_each(|position| table.check_takes_values(*position))?;
         let rows = planner.assign(query, &table, &positions, Conversion::Parse)?;
         let stored = Vec::from_iter(table.columns.iter().map(|it| it.field.name().clone()));
         let rows = match self.restrict_scans(rows)? {

@@ -5,7 +5,7 @@
 //! what the conditions refer to, and not on what the optimizer can prune.
 //!
 //! Invariant: the rows of a file that a reduced plan drops do not affect the result of the query.
-//! A condition on paths that the reduced plan cannot evaluate exactly is undecided, and gives a warning.
+//! A condition on paths that the reduced plan cannot evaluate exactly is undecided, and stops the load.
 
 use std::sync::Arc;
 

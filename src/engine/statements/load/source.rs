@@ -7,14 +7,12 @@
 use std::path::Path;
 
 use swath_common::error::Result;
-use swath_common::notes::NoteKind;
 use swath_dataset::listing::{StorageContext, canonical_address};
 use swath_sql::locations::sources::{Purpose, Source};
-use swath_storage::object_store::{is_url, shown};
+use swath_storage::object_store::is_url;
 use swath_storage::table_format::TableFormat;
 
 use super::query::ambiguous_source;
-use crate::planner::Planner;
 use crate::write::load_record::path_of;
 
 /// The location that is loaded, and whether the query also reads the target.
@@ -38,21 +36,6 @@ pub(super) fn find_source(
     Ok((Source::clone(source), !of_target.is_empty()))
 }
 
-/// Warns that nothing is loaded from a file that only its place in FROM has made the source.
-pub(super) fn report_choice(planner: &Planner<'_>, source: &Source) {
-    let storage = &planner.executor.storage;
-    let is_other_file = |it: &Source| {
-        it.purpose == Purpose::Read && it.locations != source.locations && is_file(it, storage)
-    };
-    if planner.inputs.sources.iter().any(is_other_file) && is_file(source, storage) {
-        let name = shown(&source.locations[0]);
-        let message = format!(
-            "{name} is not new, and COPY INTO loads only the first file in FROM; name the file to load first, and its lookups after it"
-        );
-        planner.executor.notes.add(NoteKind::Skipped, message);
-    }
-}
-
 pub(super) fn is_target(source: &Source, target: Option<&Path>, storage: &StorageContext) -> bool {
     let address = |path: &Path| canonical_address(path).unwrap_or_else(|| path.to_path_buf());
     source.locations.iter().all(|it| Some(address(&path_of(it, storage))) == target.map(address))
@@ -67,7 +50,7 @@ fn is_logged_table(source: &Source, storage: &StorageContext) -> bool {
 }
 
 /// A missing path counts as a file, so that the error is about that path.
-fn is_file(source: &Source, storage: &StorageContext) -> bool {
+pub(super) fn is_file(source: &Source, storage: &StorageContext) -> bool {
     let [location] = &source.locations[..] else { return false };
     let path = path_of(location, storage);
     let is_directory = match is_url(location) {

@@ -41,6 +41,9 @@ pub(super) fn find_obstacle(dataset: &Dataset, directory: &Path) -> Option<Strin
             return Some(format!("{} has constraints or defaults of its own", candidate.display()));
         }
     }
+    if let Some((copy, original)) = dataset.find_copy() {
+        return Some(format!("{copy} is a copy of {original}; delete the copy first"));
+    }
     if let Some(name) = dataset.columns.iter().find_map(|column| column.source_name.as_ref()) {
         return Some(format!("the name of column `{name}` differs from another only by case"));
     }

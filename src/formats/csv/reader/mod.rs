@@ -11,6 +11,7 @@
 //! wrong length is an error with file, line and column, whichever columns the statement reads.
 
 mod errors;
+mod other_table;
 mod records;
 mod rejects;
 mod runs;
@@ -72,6 +73,8 @@ pub struct Input {
     pub len_max: Option<u64>,
     /// The delimiter, quoting and line ending.
     pub dialect: Dialect,
+    /// Whether the user has specified the quote, so that no quoted field is in doubt.
+    pub is_quote_specified: bool,
     /// The number of fields in a record.
     pub width: usize,
     /// The lines that are not rows. `bytes` ends before a footer whose offset is known.
@@ -120,6 +123,8 @@ pub struct CsvReader {
     newline_checkpoint: (usize, u64),
     /// How many records had line breaks that separate no rows.
     quoted_text_count: usize,
+    /// How many lines without values were checked for a header below them.
+    gap_count: usize,
     /// The end of the blank lines that lookahead has found, so that each is examined only once.
     blank_end: u64,
     row_number: i64,
@@ -183,6 +188,7 @@ impl CsvReader {
             lines_before_buffer: 0,
             newline_checkpoint: (0, 0),
             quoted_text_count: 0,
+            gap_count: 0,
             blank_end: 0,
             row_number: 0,
             rejected_rows: Vec::new(),
@@ -220,6 +226,7 @@ impl CsvReader {
                 is_finished = true;
                 break;
             };
+            self.report_other_table(record_len);
             if !self.skip_by_filter(record_len) {
                 self.count_stray_quotes(record_len);
                 self.report_swallowed_rows(self.position..self.position + record_len);

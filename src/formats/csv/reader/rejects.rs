@@ -164,7 +164,7 @@ impl CsvReader {
             if let Some((count, first)) = builder.respelled_seen.take() {
                 let subject = format!(
                     "read quoted values in `{name}` as {type_name}, which does not keep their \
-                     spelling; if they are codes: types => {{{}: 'VARCHAR'}}",
+                     spelling; to keep it: types => {{{}: 'VARCHAR'}}",
                     quote_literal(&name)
                 );
                 self.request.notes.tally(NoteKind::Dialect, &subject, count, || {

@@ -20,17 +20,25 @@ pub(super) struct TrailingLines {
 }
 
 impl CsvReader {
-    /// Returns `None` if the table may continue or has no rows yet, or if the end of the file is
-    /// not in the buffer.
+    /// The value of `skip_footer` that skips the current record and all after it. `None` if no row
+    /// comes before it, or if the end of the file is not in the buffer.
+    pub(super) fn count_trailing_lines(&self) -> Option<usize> {
+        let text = &self.buffer[self.position..self.filled];
+        let newline = self.input.dialect.newline;
+        let count_newlines = |text: &[u8]| memchr::memchr_iter(newline, text).count();
+        match self.input.shape.footer.line_count()? {
+            _ if !self.at_end && self.filled == self.buffer.len() => None,
+            _ if self.offset() == self.input.start => None,
+            0 => Some(count_newlines(trim_line_ending(text)) + 1),
+            skipped_count => Some(count_newlines(text) + skipped_count),
+        }
+    }
+
+    /// Returns `None` if the table may continue, or if its trailing lines cannot be counted.
     pub(super) fn find_table_end(&self) -> Option<TrailingLines> {
-        let (dialect, text) = (&self.input.dialect, &self.buffer[self.position..self.filled]);
-        let count_newlines = |text: &[u8]| memchr::memchr_iter(dialect.newline, text).count();
-        let line_count = match self.input.shape.footer.line_count()? {
-            _ if !self.at_end && self.filled == self.buffer.len() => return None,
-            _ if self.offset() == self.input.start => return None,
-            0 => count_newlines(trim_line_ending(text)) + 1,
-            skipped_count => count_newlines(text) + skipped_count,
-        };
+        let dialect = &self.input.dialect;
+        let text = &self.buffer[self.position..self.filled];
+        let line_count = self.count_trailing_lines()?;
         let records = read_records(dialect, text, false, usize::MAX);
         let first = records.first()?;
         let is_separated =

@@ -5,15 +5,16 @@
 use std::sync::Arc;
 
 use swath_common::error::{Error, Result};
-use swath_common::notes::{FileNote, RowsNote};
+use swath_common::notes::FileNote;
 
 use super::CsvReader;
 use crate::FileLayout;
 use crate::csv::replay::Replay;
 use crate::csv::shape::Excerpt;
 use crate::csv::shape::footer::Footer;
-use crate::csv::shape::late::{LabelWatch, LateTotals};
+use crate::csv::shape::late::LabelWatch;
 use crate::csv::shape::tail::Tail;
+use crate::csv::shape::total_rows::report_unchecked_total;
 use crate::csv::split::Splits;
 use crate::csv::{CsvLayout, Split};
 use crate::source_file::SourceFile;
@@ -64,10 +65,11 @@ impl CsvReader {
             first_line: None,
         };
         let is_complete = offset == self.input.start;
-        let tail = Tail { excerpt, is_complete, passed: self.offset(), dialect, names };
+        let tail = Tail { excerpt, is_complete, dialect, names };
         let first_line = || Some(self.line_number(self.filled));
-        let notes =
+        let mut notes =
             tail.resolve(&mut shape, |shape| data.check_totals(dialect, shape), first_line)?;
+        notes.extend(shape.report_totals(&self.input.name, names));
         notes.iter().for_each(|note| self.add_file_note(note));
         self.filled +=
             shape.footer.offset().map_or(self.withheld_len, |end| (end - offset) as usize);
@@ -91,7 +93,7 @@ impl CsvReader {
             true => text.len(),
             false => memchr::memrchr(newline, text).map_or(0, |at| at + 1),
         };
-        let end = (offset + len as u64).min(shape.data_end.unwrap_or(u64::MAX));
+        let end = (offset + len as u64).min(shape.footer.offset().unwrap_or(u64::MAX));
         let [from, to] = [unseen.watched_end, end].map(|at| at.saturating_sub(offset) as usize);
         if from >= to {
             return Ok(());
@@ -99,33 +101,34 @@ impl CsvReader {
         unseen.watched_end = end;
         let text = &self.buffer[..self.filled + self.withheld_len];
         let Some((start, suspects)) = unseen.watch.find(text, from..to) else { return Ok(()) };
-        let excerpt = Excerpt { file_name: name, text, newline, offset, first_line: None };
         let note = if unseen.data.file.is_rereadable() {
             shape.suspects = suspects;
-            let check = || -> Result<LateTotals> {
+            // A reader that has yet to find the footer needs the totals themselves.
+            let has_footer_pending = matches!(shape.footer, Footer::Pending { .. });
+            let mut check = || -> Result<Option<FileNote>> {
                 let totals = unseen.data.check_totals(dialect, shape)?.unwrap_or_default();
-                Ok(LateTotals::new(totals, shape, &excerpt, dialect, &unseen.names))
+                shape.add_totals(totals);
+                Ok(shape.report_totals(name, &unseen.names))
             };
-            let late = match &unseen.splits {
-                Some(splits) => splits.late_totals.get_or_init(check).clone()?,
-                None => check()?,
+            let note = match &unseen.splits {
+                Some(splits) if !has_footer_pending => {
+                    splits.late_totals.get_or_init(check).clone()?
+                }
+                _ => check()?,
             };
-            late.apply(shape);
-            late.note
+            shape.has_checked_totals = true;
+            note
         } else {
             unseen.watched_end = u64::MAX;
-            let message = format!(
-                "{} may be a total, but was read as data, because the stream is too long to read again",
-                excerpt.quote_line(start)
-            );
-            Some(excerpt.rows_note(RowsNote::KeptTotal, &message))
+            let excerpt = Excerpt { file_name: name, text, newline, offset, first_line: None };
+            Some(report_unchecked_total(&excerpt, start))
         };
         note.iter().for_each(|note| self.add_file_note(note));
         Ok(())
     }
 
     /// No zone map is stored, so that a later `count(*)` reads the file and repeats the note.
-    fn add_file_note(&mut self, note: &FileNote) {
+    pub(super) fn add_file_note(&mut self, note: &FileNote) {
         self.request.notes.for_file(&self.input.name).add_file_note(note);
         self.zones = None;
     }

@@ -1,11 +1,11 @@
 //! Body detection: separates the data rows of a sample from the other lines below the header.
 
-use swath_common::notes::{FileNote, NoteTag, RowsNote};
+use swath_common::error::Suits;
+use swath_common::notes::{Doubt, Doubted, FileNote, NoteTag, RowsNote};
 use swath_common::table_words::{is_dashes, is_sentence};
 use swath_common::units::quote_literal;
 
 use super::footer::{self, Ending, Footer, Table};
-use super::kept::Kept;
 use super::labels::find_categories;
 use super::late::LabelWatch;
 use super::lookalikes::Lookalikes;
@@ -13,12 +13,12 @@ use super::quoting::Quoting;
 use super::row_filter::{EmptyRows, RowFilter};
 use super::sum_search::{SumSearch, may_be_sum};
 use super::summary::Suspects;
+use super::total_rows::find_total;
 use super::totals::{TotalScan, Totals, find_label, may_be_total};
 use super::{
-    Excerpt, Shape, Verdict, columns, details, quote_name, subheader, trim_line_ending,
-    with_keep_hint,
+    Excerpt, Shape, Verdict, columns, details, subheader, trim_line_ending, with_keep_hint,
 };
-use crate::csv::dialect::{CsvOptions, Dialect};
+use crate::csv::dialect::{CsvOptions, Dialect, TotalRows};
 use crate::csv::sniff::sample::Record;
 use crate::csv::sniff::votes::has_typed_value;
 
@@ -74,7 +74,7 @@ impl Sample<'_> {
         let (excerpt, text) = (self.excerpt, self.excerpt.text);
         let mut start = self.header.last().map_or(0, |record| record.end);
         if options.skip_footer == Some(0) {
-            return Body { rows: records, start, shape: Shape::default(), needs_totals: false };
+            return self.keep_lines(records, start, options);
         }
         let specified = options.skip_footer.filter(|_| !self.truncated).map(|count| {
             Ending::find_last_lines(text, self.dialect.newline, count).unwrap_or(0).max(start)
@@ -84,90 +84,57 @@ impl Sample<'_> {
             true => Quoting::default(),
             false => Quoting::detect(self.dialect, self.header, &records, text),
         };
-        let table = Table { dialect: self.dialect, width: self.names.len(), quoting };
+        let keeps_totals = options.totals == Some(TotalRows::Keep);
+        let table = Table { dialect: self.dialect, width: self.names.len(), quoting, keeps_totals };
         let mut filter = self.choose_filter(&records, table, notes);
         let subheaders = self.find_subheaders(&records, &filter, table, notes);
         filter.header_lines.extend(subheaders.iter().map(|row| self.line_of(row)));
         start = subheaders.last().map_or(start, |row| row.end);
-        let mut rows = filter.select(&records, text);
+        let rows = filter.select(&records, text);
         let formula_totals = options.formula_totals.clone();
         let sampled = self.find_totals(&rows, table, &formula_totals);
-        let has_totals =
-            || sampled.has_matches || starts_with_total(&rows) && !quoting.is_marked(rows[0], text);
-        let mut shape = Shape { filter, quoting, formula_totals, ..Shape::default() };
+        let total_rows = options.totals;
+        let mut shape = Shape { filter, quoting, formula_totals, total_rows, ..Shape::default() };
         if self.truncated && !sampled.has_matches {
             shape.categories = find_categories(self.dialect, &text[start..]);
         }
-        let suspects = (self.truncated && self.totals.is_none())
-            .then(|| self.find_suspects(&rows, &sampled, has_totals(), &shape))
+        let suspects = (self.truncated && self.totals.is_none() && !keeps_totals)
+            .then(|| self.find_suspects(&rows, &sampled, &shape))
             .flatten();
         let needs_totals = suspects.is_some();
         shape.suspects = suspects.unwrap_or_default();
-        let totals = match self.totals.cloned() {
-            Some(all) if has_totals() => all,
-            Some(all) => all.keep_unwatched(0),
-            None => sampled,
-        };
-        let offset_of = |row: &Record<'_>| excerpt.offset + row.start as u64;
-        if let Some(&first) =
-            rows.first().filter(|first| !needs_totals && totals.contains(offset_of(first)))
-        {
-            let line = excerpt.describe_line(first.start);
-            let message = format!("skipped {line} as a total");
-            notes.push(with_keep_hint(excerpt.rows_note(RowsNote::SkippedTotal, &message)));
-            start = first.end;
-            rows.remove(0);
-        }
-        shape.filter.subtotals = totals.rows.iter().map(|total| total.offset).collect();
-        shape.has_checked_totals = self.totals.is_some() && !totals.is_partial;
-        let kept: Vec<u64> = totals.doubtful.iter().map(|total| total.offset).collect();
+        shape.has_checked_totals = self.totals.is_some_and(|all| !all.is_partial);
+        shape.add_totals(self.totals.cloned().unwrap_or(sampled));
         // A truncated sample can end inside the footer, which must not affect the types either.
-        let mut ending = match specified {
-            Some(end) => Ending::specified(end, &rows, excerpt, &shape.filter),
+        let ending = match specified {
+            Some(end) => Ending::specified(end),
             // The lines after a malformed record are unknown.
             None if !self.truncated
                 && !table.is_end(&text[records.last().map_or(start, |row| row.end)..]) =>
             {
                 Ending::default()
             }
-            None => table.find_ending(&rows, excerpt, &shape.filter, &kept),
+            None => table.find_ending(&rows, excerpt, &shape.unreported_totals),
         };
-        let (skipped, names) = (&shape.filter.subtotals, self.names);
-        let report = Kept { totals: &totals.doubtful, skipped, rows: &rows, excerpt, names };
         if self.truncated {
-            let mut note = report.report(&mut Ending::default());
-            if let Some(note) = note.as_mut().filter(|_| totals.is_partial) {
-                note.message += " (only the start of the file was searched)";
-            }
-            notes.extend(note);
-            shape.last_kept_total = kept.last().copied();
             shape.footer = Footer::Pending { line_count: options.skip_footer };
         } else {
-            notes.extend(report.report(&mut ending));
-            // A filter cannot repair the types that a label in a column of numbers has spoiled.
-            ending.row_count = ending.doubtful.and_then(|doubt| {
-                let (above, last) =
-                    rows.split_at(rows.partition_point(|it| it.start < doubt.start));
-                let is_stray = |(idx, cell): (usize, &str)| {
-                    !columns::is_typed_value(cell) && columns::is_typed(above, idx)
-                };
-                let count = above.iter().filter(|row| !totals.contains(offset_of(row))).count();
-                last.iter().all(|row| !row.filled().any(is_stray)).then_some(count)
-            });
-            notes.extend(ending.notes(excerpt, &shape.filter));
             ending.apply(excerpt, &mut shape);
             if specified.is_none() {
-                let rows = shape.filter.select(&records, text);
-                shape.lookalikes = Lookalikes::find(&rows, &totals, &ending, excerpt);
+                shape.lookalikes =
+                    Lookalikes::find(&rows, &shape.unreported_totals, &ending, excerpt);
             }
+            notes.extend(shape.report_totals(excerpt.file_name, self.names));
+            notes.extend(ending.notes(excerpt));
         }
         shape.lookalikes.may_have_null_rows = subheaders.is_empty()
             && self.header.last().or(records.first()).is_some_and(|it| !self.is_export(it))
             && (self.truncated || records.iter().any(Record::is_empty));
         let end = ending.footer.unwrap_or(text.len());
         records.retain(|row| {
+            let offset = excerpt.offset + row.start as u64;
             let skipped =
-                shape.filter.classify(&text[row.start..row.end], offset_of(row), row.values.len());
+                shape.filter.classify(&text[row.start..row.end], offset, row.values.len());
             (start..end).contains(&row.start) && skipped.is_none()
         });
         let later_header = self.report_later_header(&records, options);
@@ -175,22 +142,53 @@ impl Sample<'_> {
         Body { rows: records, start, shape, needs_totals }
     }
 
+    /// The data with `skip_footer => 0`, from which only `totals => 'skip'` removes rows.
+    fn keep_lines<'r>(
+        &self,
+        mut rows: Vec<Record<'r>>,
+        start: usize,
+        options: &CsvOptions,
+    ) -> Body<'r> {
+        let mut shape = Shape::default();
+        if options.totals != Some(TotalRows::Skip) {
+            return Body { rows, start, shape, needs_totals: false };
+        }
+        shape.total_rows = options.totals;
+        shape.formula_totals.clone_from(&options.formula_totals);
+        let totals = self.totals.cloned().unwrap_or_else(|| {
+            let mut scan = TotalScan::new(shape.quoting, &shape.formula_totals);
+            scan.add_rows(&Vec::from_iter(&rows), self.excerpt);
+            scan.finish()
+        });
+        shape.suspects = Suspects::for_all_columns(self.names.len(), totals.has_doubts);
+        rows.retain(|row| {
+            find_total(&totals.rows, self.excerpt.offset + row.start as u64).is_none()
+        });
+        shape.add_totals(totals);
+        Body { rows, start, shape, needs_totals: self.truncated && self.totals.is_none() }
+    }
+
     /// What a truncated sample asks of a check of the whole file, if it needs one.
     fn find_suspects(
         &self,
         rows: &[&Record<'_>],
         sampled: &Totals,
-        has_totals: bool,
         shape: &Shape,
     ) -> Option<Suspects> {
-        let (width, lines) = (self.names.len(), rows.first()?.start..rows.last()?.end);
+        let width = self.names.len();
+        let has_doubts = sampled.has_doubts;
+        // No reader may return a row before it is known whether that is a total.
+        if shape.total_rows == Some(TotalRows::Skip) {
+            return Some(Suspects::for_all_columns(width, has_doubts));
+        }
+        let lines = rows.first()?.start..rows.last()?.end;
         let has_first_sum = starts_with_sum(rows);
-        let reads_all = has_totals
+        let reads_all = !sampled.is_empty() && !sampled.is_own_output
+            || starts_with_total(rows) && !shape.quoting.is_marked(rows[0], self.excerpt.text)
             || has_first_sum
             || !shape.formula_totals.is_empty()
             || LabelWatch::new(self.dialect, width, shape).find(self.excerpt.text, lines).is_some();
-        (reads_all || sampled.has_sums).then(|| {
-            let has_doubts = !sampled.doubtful.is_empty();
+        (reads_all || has_doubts).then(|| {
             let first = rows.iter().take(usize::from(has_first_sum || has_doubts));
             let labeled = rows.iter().filter(|row| find_label(row).is_some());
             let suspects = Suspects::new(width, first.chain(labeled).copied());
@@ -206,40 +204,48 @@ impl Sample<'_> {
         // If only labels lie between the first header and the data, its names may be the better
         // ones.
         let labels = &rows[..rows.iter().position(has_typed_value).unwrap_or(0)];
-        let line = self.excerpt.describe_line(rows[idx].start);
-        let count = self.excerpt.line_number(rows[idx].start)? - 1;
-        let note = self
-            .note_other_range(&format!("{line} may be the header, but was read as data"))
-            .with_options("to use it", format!("skip => {count}"));
-        Some(match labels.last().filter(|_| labels.len() > idx && !self.header.is_empty()) {
-            Some(last) => {
-                note.with_options("to keep the current names", self.format_skip_options(last))
-            }
-            None => note,
-        })
+        let start = rows[idx].start;
+        let mut doubt = self.with_header_at(Doubt::new(Doubted::Contents), "to use it", start);
+        if let Some(last) = labels.last().filter(|_| labels.len() > idx && !self.header.is_empty())
+        {
+            doubt = self.with_data_after(doubt, "to keep the current names", last);
+        }
+        let has_width = |row: &Record<'_>| row.values.len() == self.names.len();
+        if options.takes_any_width() || rows[..=idx].iter().all(has_width) {
+            doubt = with_every_row(doubt);
+        }
+        let message = format!("{} may be the header", self.excerpt.describe_line(start));
+        Some(self.excerpt.doubt(start, &message, doubt))
     }
 
     fn report_details(&self, rows: &[Record<'_>]) -> Option<FileNote> {
         let [first, .., last] = &rows[..details::count_detail_rows(rows)] else { return None };
-        let note = self.note_other_range(&format!(
-            "{} to {} may describe the table, but were read as data",
+        let message = format!(
+            "{} to {} may describe the table",
             self.excerpt.describe_line(first.start),
             self.excerpt.describe_line(last.start),
-        ));
-        Some(note.with_options("to skip them", self.format_skip_options(last)))
+        );
+        let doubt = self.with_data_after(Doubt::new(Doubted::Contents), "to skip them", last);
+        Some(self.excerpt.doubt(first.start, &message, with_every_row(doubt)))
     }
 
-    /// A note about rows that make columns VARCHAR, which type errors show as their hint.
-    #[track_caller]
-    fn note_other_range(&self, message: &str) -> FileNote {
-        FileNote { tag: Some(NoteTag::OtherRange), ..self.excerpt.note(message) }
+    /// Adds the option that makes the line at an offset the header.
+    fn with_header_at(&self, doubt: Doubt, purpose: &str, offset: usize) -> Doubt {
+        let count = self.count_lines_before(offset).to_string();
+        doubt.with_options(purpose, &[("skip", &count)], Suits::OneFile)
     }
 
-    /// The options that keep the names, and start the data after a row.
-    fn format_skip_options(&self, last: &Record<'_>) -> String {
-        let count = self.excerpt.line_number(last.end).unwrap_or(1) - 1;
+    /// Adds the options that keep the names, and start the data after a row.
+    fn with_data_after(&self, doubt: Doubt, purpose: &str, last: &Record<'_>) -> Doubt {
+        let count = self.count_lines_before(last.end).to_string();
         let names: Vec<String> = self.names.iter().map(|name| quote_literal(name)).collect();
-        format!("skip => {count}, header => false, names => [{}]", names.join(", "))
+        let names = format!("[{}]", names.join(", "));
+        let options = [("skip", count.as_str()), ("header", "false"), ("names", names.as_str())];
+        doubt.with_options(purpose, &options, Suits::OneFile)
+    }
+
+    fn count_lines_before(&self, offset: usize) -> u64 {
+        self.excerpt.line_number(offset).unwrap_or(1) - 1
     }
 
     /// Whether the file has the line endings, byte order mark or title of a spreadsheet's export.
@@ -252,6 +258,9 @@ impl Sample<'_> {
     }
 
     fn find_totals(&self, rows: &[&Record<'_>], table: Table<'_>, formulas: &[u64]) -> Totals {
+        if table.keeps_totals {
+            return Totals::default();
+        }
         let ends_with_count = rows.last().is_some_and(|row| row.cell(0).starts_with('('));
         let count = count_searched_rows(table.width);
         let mut search = SumSearch::default();
@@ -328,17 +337,9 @@ impl Sample<'_> {
                 !table.quoting.can_mark() && text.get(first.start) == self.dialect.quote.as_ref();
             filter.empty_rows = Some(EmptyRows::new(self.dialect, width, quotes_all));
         } else if let Some(row) = body.iter().find(|row| row.is_empty()) {
-            let condition = match keys.first() {
-                Some(idx) => format!("{} IS NOT NULL", quote_name(&self.names[*idx])),
-                None => "concat(*COLUMNS(*)) <> ''".to_string(),
-            };
             let line = self.excerpt.describe_line(row.start);
             let message = format!("{line} has only empty fields; such rows were read as data");
-            notes.push(
-                self.excerpt
-                    .rows_note(RowsNote::KeptEmpty, &message)
-                    .with_filter("to exclude them", condition),
-            );
+            notes.push(self.excerpt.rows_note(RowsNote::KeptEmpty, &message));
         }
         filter
     }
@@ -362,6 +363,11 @@ impl Sample<'_> {
         if records.iter().any(|row| Some(&row.values) == header) {
             data.retain(|row| !candidates.iter().any(|candidate| candidate.values == row.values));
         }
+        // The label of a total says nothing about the type of its column.
+        let totals = self.find_totals(&data, Table { keeps_totals: false, ..table }, &[]);
+        data.retain(|row| {
+            find_total(&totals.rows, self.excerpt.offset + row.start as u64).is_none()
+        });
         let body_len = data.len() - footer::count_candidates(&data, table.width);
         if body_len > 0 {
             data.truncate(body_len);
@@ -388,35 +394,41 @@ impl Sample<'_> {
         if verdict == Verdict::Data || table.quoting.is_marked(row, self.excerpt.text) {
             return false;
         }
-        // The note on a later header covers the rows up to it.
+        // The doubt about a later header covers the rows up to it.
         if verdict == Verdict::Doubtful && self.later_header.is_some_and(|at| at >= row.start) {
             return false;
         }
         let line = self.excerpt.describe_line(row.start);
-        let lines_before = |offset| self.excerpt.line_number(offset).unwrap_or(1) - 1;
-        let note = |kind: RowsNote, message: String| {
-            let note = self.excerpt.rows_note(kind, &message);
-            match subheader::is_units_row(row) {
-                true => note,
-                false => note.with_options(
-                    "if it is the header",
-                    format!("skip => {}", lines_before(row.start)),
-                ),
+        let may_be_header = !subheader::is_units_row(row);
+        if verdict == Verdict::Skip {
+            let message = format!("skipped {line} below the header");
+            let mut note = self.excerpt.rows_note(RowsNote::SkippedUnits, &message);
+            if may_be_header {
+                let option = format!("skip => {}", self.count_lines_before(row.start));
+                note = note.with_options("to use it as the header", option);
             }
-        };
-        notes.push(if verdict == Verdict::Skip {
-            with_keep_hint(note(RowsNote::SkippedUnits, format!("skipped {line} below the header")))
-        } else {
-            let is_doubtful =
-                |row: &&&Record<'_>| subheader::judge_subheader(row, data) != Verdict::Data;
-            let count = rows.iter().take_while(is_doubtful).count();
-            let what = if count == 1 { "it".to_string() } else { format!("{count} such rows") };
-            let message = format!("{line} may be a row of units or labels, but was read as data");
-            note(RowsNote::KeptUnits, message)
-                .with_options(format!("to skip {what}"), self.format_skip_options(rows[count - 1]))
-        });
-        verdict == Verdict::Skip
+            notes.push(with_keep_hint(note));
+            return true;
+        }
+        let is_doubtful =
+            |row: &&&Record<'_>| subheader::judge_subheader(row, data) != Verdict::Data;
+        let count = rows.iter().take_while(is_doubtful).count();
+        let what = if count == 1 { "it".to_string() } else { format!("{count} such rows") };
+        let mut doubt = Doubt::new(Doubted::Contents);
+        if may_be_header {
+            doubt = self.with_header_at(doubt, "to use it as the header", row.start);
+        }
+        doubt = self.with_data_after(doubt, &format!("to skip {what}"), rows[count - 1]);
+        let message = format!("{line} may be a row of units or labels");
+        let note = self.excerpt.doubt(row.start, &message, with_every_row(doubt));
+        notes.push(FileNote { tag: Some(NoteTag::Rows(RowsNote::KeptUnits)), ..note });
+        false
     }
+}
+
+/// Adds the option that reads all lines below the header as rows.
+fn with_every_row(doubt: Doubt) -> Doubt {
+    doubt.with_options("to keep every row", &[("skip_footer", "0")], Suits::OneFile)
 }
 
 /// Whether a row resembles a header only because it has `nullstr` values above typed columns.

@@ -1,4 +1,6 @@
-//! Details: rows between the header and the data that describe a series. They are kept, with a note.
+//! Details: rows between the header and the data that describe a series. They are in doubt.
+
+use swath_common::table_words::is_missing;
 
 use super::columns::is_vacant;
 use super::sums::is_amount;
@@ -23,7 +25,8 @@ pub(super) fn count_detail_rows(rows: &[Record<'_>]) -> usize {
     }
     let is_unlike_data = |(idx, cell): (usize, &str)| {
         let is_number = |row: &Record<'_>| is_amount(row.cell(idx));
-        idx > 0 && !is_vacant(cell) && !is_amount(cell) && data.iter().all(is_number)
+        let is_word = !is_vacant(cell) && !is_missing(cell) && !is_amount(cell);
+        idx > 0 && is_word && data.iter().all(is_number)
     };
     if details.iter().flat_map(Record::filled).any(is_unlike_data) { count } else { 0 }
 }

@@ -6,7 +6,8 @@
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
-use swath_common::notes::{FileNote, RowsNote, TotalRows};
+use swath_common::error::Suits;
+use swath_common::notes::{Doubt, Doubted, FileNote, RowsNote};
 use swath_common::table_words::{
     Label, is_dashes, is_description, is_row_count, is_sentence, starts_like_remark, total_label,
 };
@@ -14,8 +15,8 @@ use swath_common::units::format_counted;
 
 use super::columns::{has_gap, is_typed, is_typed_value};
 use super::quoting::Quoting;
-use super::row_filter::RowFilter;
 use super::subheader::{is_dash_row, is_rule};
+use super::total_rows::{Total, find_total};
 use super::totals::find_label;
 use super::{Excerpt, Shape, Verdict, trim_line_ending, with_keep_hint};
 use crate::csv::dialect::Dialect;
@@ -23,11 +24,13 @@ use crate::csv::reader::RECORD_LEN_MAX_BYTES;
 use crate::csv::sniff::sample::Record;
 
 /// The end of a file in which a footer is looked for.
-const TAIL_LEN_BYTES: usize = 16 * 1024;
+pub(super) const TAIL_LEN_BYTES: usize = 16 * 1024;
 /// The average length that is allowed for each line of `skip_footer`.
 const LINE_LEN_MAX_BYTES: usize = 16 * 1024;
 /// A detected footer has at most this many lines that are not empty.
-const LINES_MAX: usize = 100;
+pub(super) const LINES_MAX: usize = 100;
+/// A name or a title seldom has this many words.
+const REMARK_WORDS_MIN: usize = 5;
 
 /// What is known about the footer of a file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,34 +78,18 @@ impl Footer {
 pub(in crate::csv) struct Ending {
     /// The start of the footer.
     pub(in crate::csv) footer: Option<usize>,
-    pub(in crate::csv) doubtful: Option<Doubt>,
-    /// See [`FileNote::chance_bits`], for the doubtful lines.
-    pub(super) chance_bits: Option<u8>,
-    /// The possible totals among the doubtful lines.
-    pub(super) totals: Option<TotalRows>,
-    /// The number of rows before the doubtful lines, if it is known.
-    pub(super) row_count: Option<usize>,
-    /// If the user specified the footer: the end of the last row that is not a total.
-    specified_data_end: Option<usize>,
+    pub(in crate::csv) doubtful: Option<DoubtfulLines>,
+    /// Whether `skip_footer` has decided.
+    is_specified: bool,
 }
 
 /// Last lines that may be a footer, but are not all skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::csv) struct Doubt {
-    /// The first of the lines, which may be a total that is skipped.
+pub(in crate::csv) struct DoubtfulLines {
+    /// The first of the lines, which may be empty or a total.
     pub(super) start: usize,
-    /// The first that is read as data.
-    pub(super) row: usize,
-}
-
-impl Doubt {
-    /// `skip_footer` keeps the totals before its lines, so they are included.
-    fn new(at: usize, rows: &[&Record<'_>], excerpt: &Excerpt<'_>, filter: &RowFilter) -> Self {
-        let (above, rest) = rows.split_at(rows.partition_point(|row| row.start < at));
-        let first = above.iter().rev().take_while(|row| is_total(row, excerpt, filter)).last();
-        let kept = rest.iter().find(|row| !row.is_empty() && !is_total(row, excerpt, filter));
-        Doubt { start: first.map_or(at, |row| row.start), row: kept.map_or(at, |row| row.start) }
-    }
+    /// The first that may as well be data.
+    row: usize,
 }
 
 impl Ending {
@@ -112,20 +99,13 @@ impl Ending {
         Some(newlines.nth(count.checked_sub(1)?)? + 1)
     }
 
-    /// The ending that `skip_footer` specifies, after `rows`. It also keeps the totals at their end.
-    pub(super) fn specified(
-        footer: usize,
-        rows: &[&Record<'_>],
-        excerpt: &Excerpt<'_>,
-        filter: &RowFilter,
-    ) -> Self {
-        let last = rows.iter().rfind(|row| !is_total(row, excerpt, filter));
-        let specified_data_end = Some(last.map_or(footer, |row| row.end));
-        Ending { footer: Some(footer), specified_data_end, ..Ending::default() }
+    /// The ending that `skip_footer` specifies.
+    pub(super) fn specified(footer: usize) -> Self {
+        Ending { footer: Some(footer), doubtful: None, is_specified: true }
     }
 
     pub(in crate::csv) fn has_notes(&self) -> bool {
-        self.specified_data_end.is_none() && (self.footer.is_some() || self.doubtful.is_some())
+        !self.is_specified && (self.footer.is_some() || self.doubtful.is_some())
     }
 
     /// Makes this the ending of the file.
@@ -134,46 +114,39 @@ impl Ending {
             offset: excerpt.offset + at as u64,
             line_count: excerpt.count_lines_from(at),
         });
-        let data_end = self.specified_data_end.or(self.doubtful.map(|it| it.start)).or(self.footer);
-        shape.data_end = data_end.map(|at| excerpt.offset + at as u64);
-        if let Some(end) = self.specified_data_end {
-            shape.filter.subtotals.retain(|offset| *offset < excerpt.offset + end as u64);
-        }
     }
 
-    pub(in crate::csv) fn notes(&self, excerpt: &Excerpt<'_>, filter: &RowFilter) -> Vec<FileNote> {
-        let skipped = self.footer.filter(|_| self.specified_data_end.is_none()).map(|at| {
+    pub(in crate::csv) fn notes(&self, excerpt: &Excerpt<'_>) -> Vec<FileNote> {
+        let skipped = self.footer.filter(|_| !self.is_specified).map(|at| {
             let line = excerpt.describe_line(at);
             let lines = match excerpt.count_lines_from(at) {
                 0 | 1 => line,
                 count => format!("{line} and {}", format_counted(count as u64 - 1, "more line")),
             };
             let message = format!("skipped {lines} as a footer");
-            let count =
-                filter.subtotals.iter().filter(|it| **it >= excerpt.offset + at as u64).count();
-            let totals = (count == excerpt.count_lines_from(at))
-                .then_some(TotalRows::Skipped { count: count as u64 });
-            FileNote {
-                totals,
-                ..with_keep_hint(excerpt.rows_note(RowsNote::SkippedFooter, &message))
-            }
+            with_keep_hint(excerpt.rows_note(RowsNote::SkippedFooter, &message))
         });
-        let kept = self.doubtful.map(|Doubt { start, row }| {
-            let line = excerpt.describe_line(row);
-            let message = format!("{line} may be a total or a footer, but was read as data");
-            let options = format!("skip_footer => {}", excerpt.count_lines_from(start));
-            let mut note = excerpt
-                .rows_note(RowsNote::KeptFooter, &message)
-                .with_options("to skip it", options);
-            note.hints[0].filter = self.row_count.map(|count| format!("file_row_number < {count}"));
-            FileNote { chance_bits: self.chance_bits, totals: self.totals.clone(), ..note }
-        });
+        let kept = self.doubtful.map(|lines| self.report_doubt(lines, excerpt));
         skipped.into_iter().chain(kept).collect()
     }
-}
 
-fn is_total(row: &Record<'_>, excerpt: &Excerpt<'_>, filter: &RowFilter) -> bool {
-    filter.subtotals.binary_search(&(excerpt.offset + row.start as u64)).is_ok()
+    /// Like a total, such a line can be listed, but must not be counted or stored.
+    fn report_doubt(&self, lines: DoubtfulLines, excerpt: &Excerpt<'_>) -> FileNote {
+        let with_lines = excerpt.count_lines_from(lines.start).to_string();
+        let without_lines = self.footer.map_or(0, |at| excerpt.count_lines_from(at)).to_string();
+        let mut doubt = Doubt::new(Doubted::Totals(Vec::new()))
+            .with_options("to skip it", &[("skip_footer", with_lines.as_str())], Suits::OneFile)
+            .with_options(
+                "if it is data",
+                &[("skip_footer", without_lines.as_str())],
+                Suits::OneFile,
+            );
+        if let Some(number) = excerpt.line_number(lines.row) {
+            doubt = doubt.at_line(number);
+        }
+        let message = format!("{} looks like a footer", excerpt.describe_line(lines.row));
+        FileNote { doubt: Some(doubt), ..excerpt.rows_note(RowsNote::KeptFooter, &message) }
+    }
 }
 
 /// A whole file without the last lines that read like a footer, which would distort the scores of
@@ -255,6 +228,8 @@ pub(super) struct Table<'a> {
     pub(super) dialect: &'a Dialect,
     pub(super) width: usize,
     pub(super) quoting: Quoting,
+    /// Whether totals are data, and so are not searched for.
+    pub(super) keeps_totals: bool,
 }
 
 /// What lies between the last data row and a line.
@@ -274,27 +249,26 @@ impl Table<'_> {
         lines.all(|line| line.is_empty() || line.first() == self.dialect.comment.as_ref())
     }
 
-    /// Finds the footer in the last rows of a file. `kept` are the offsets of its doubtful totals.
+    /// Finds the footer in the last rows of a file.
     pub(super) fn find_ending(
         self,
         rows: &[&Record<'_>],
         excerpt: &Excerpt<'_>,
-        filter: &RowFilter,
-        kept: &[u64],
+        totals: &[Total],
     ) -> Ending {
         let first = rows.len() - count_candidates(rows, self.width);
-        let is_data = |row: &&Record<'_>| !row.is_empty() && !is_total(row, excerpt, filter);
-        let mut data: Vec<&Record<'_>> = rows[..first].iter().copied().filter(is_data).collect();
-        let is_kept = |row: &Record<'_>| kept.contains(&(excerpt.offset + row.start as u64));
-        let mut doubtful = data.pop_if(|row| is_kept(row)).map(|row| row.start);
-        let ending = |footer: Option<usize>, doubtful: Option<usize>| Ending {
-            footer,
-            doubtful: doubtful.map(|at| Doubt::new(at, rows, excerpt, filter)),
-            ..Ending::default()
-        };
         if first == rows.len() {
-            return ending(None, doubtful);
+            return Ending::default();
         }
+        let as_total = |row: &Record<'_>| find_total(totals, excerpt.offset + row.start as u64);
+        let is_data = |row: &&Record<'_>| !row.is_empty() && as_total(row).is_none();
+        let mut data: Vec<&Record<'_>> = rows[..first].iter().copied().filter(is_data).collect();
+        let mut doubtful = None;
+        let ending = |footer: Option<usize>, doubtful: Option<DoubtfulLines>| Ending {
+            footer,
+            doubtful,
+            is_specified: false,
+        };
         let follows_empty_line = |idx: usize| {
             let between = &excerpt.text[rows[idx - 1].end..rows[idx].start];
             !between.is_empty() && !between.iter().any(u8::is_ascii_alphanumeric)
@@ -316,15 +290,13 @@ impl Table<'_> {
                 distance = distance.max(Distance::Apart);
                 continue;
             }
-            let is_total = is_total(row, excerpt, filter);
+            let is_total = as_total(row).is_some_and(|total| total.may_be_footer);
             let verdict = match lone_cell(row, self.width) {
                 _ if is_total => Verdict::Skip,
-                _ if is_marked && find_label(row).is_none() => Verdict::Data,
                 Some((idx, cell)) if !is_marked => {
                     self.judge_remark(row, idx, &cell, &data, distance)
                 }
-                _ if footer.is_some() && find_label(row).is_some() => Verdict::Doubtful,
-                _ => judge_unproven_total(row, &data),
+                _ => Verdict::Data,
             };
             let start = lead.take().unwrap_or(row.start);
             match verdict {
@@ -334,7 +306,15 @@ impl Table<'_> {
                     distance = if is_remark { Distance::InRemarks } else { Distance::Apart };
                 }
                 Verdict::Doubtful => {
-                    doubtful.get_or_insert(footer.take().unwrap_or(start));
+                    let start = footer.take().unwrap_or(start);
+                    doubtful.get_or_insert(DoubtfulLines { start, row: row.start });
+                }
+                // A total that is returned does not show what the rows of the table are like.
+                Verdict::Data if as_total(row).is_some() || is_like_total(row, &data) => {
+                    (footer, doubtful) = (None, None);
+                    if self.keeps_totals {
+                        distance = Distance::Apart;
+                    }
                 }
                 Verdict::Data => {
                     (footer, doubtful, distance) = (None, None, Distance::Adjacent);
@@ -351,10 +331,14 @@ impl Table<'_> {
             && above.iter().all(|row| !row.is_empty())
             && above.last().is_some_and(|row| self.quoting.lacks_mark(row, excerpt.text))
             && has_gap(trailing[0], above);
-        match is_spacing {
-            true => ending(Some(lead), doubtful),
-            false => ending(None, doubtful.or(Some(lead))),
+        if is_spacing {
+            return ending(Some(lead), doubtful);
         }
+        let drawn_line = trailing.iter().find(|row| !row.is_empty());
+        ending(
+            None,
+            doubtful.or(drawn_line.map(|row| DoubtfulLines { start: lead, row: row.start })),
+        )
     }
 
     /// Decides whether a lone cell after the data is a remark. A sparse data row must stay, and so
@@ -392,9 +376,11 @@ impl Table<'_> {
         } else {
             idx == 0 && breaks_type && has_gap && !is_damaged && is_sentence(cell)
         };
-        let is_unusual = has_gap && (is_apart || is_sentence(cell) || breaks_type)
-            || is_row_count(cell)
-            || starts_like_remark(cell) && !data.iter().any(|it| starts_like_remark(it.cell(idx)));
+        let is_only =
+            |test: fn(&str) -> bool| test(cell) && !data.iter().any(|it| test(it.cell(idx)));
+        let is_prose = cell.split_whitespace().count() >= REMARK_WORDS_MIN && is_only(is_sentence);
+        let is_unusual = is_row_count(cell)
+            || has_gap && (is_apart || breaks_type || is_prose || is_only(starts_like_remark));
         match is_remark {
             true => Verdict::Skip,
             false if is_unusual && !breaks_width => Verdict::Doubtful,
@@ -403,12 +389,12 @@ impl Table<'_> {
     }
 }
 
-/// Decides whether a last row whose sums do not prove it a total deserves a note.
-fn judge_unproven_total(row: &Record<'_>, data: &[&Record<'_>]) -> Verdict {
-    let Some((column, label)) = find_label(row) else { return Verdict::Data };
+/// Whether a row has the label and the form of a total, whatever its numbers are.
+fn is_like_total(row: &Record<'_>, data: &[&Record<'_>]) -> bool {
+    let Some((column, label)) = find_label(row) else { return false };
     let is_category = data.iter().any(|other| other.cell(column) == row.cell(column));
-    let is_doubtful = matches!(label, Label::Plain | Label::Explicit)
+    let stands_out = matches!(label, Label::Plain | Label::Explicit)
         || has_gap(row, data)
         || is_typed(data, column);
-    if is_doubtful && !is_category { Verdict::Doubtful } else { Verdict::Data }
+    stands_out && !is_category
 }

@@ -1,29 +1,23 @@
 //! Totals beyond the sample. Each reader looks for labels in its buffer before it decodes any row
-//! of it. If a labeled row may be a total, the whole file is checked, and the reader goes on with
-//! the result. So no statement has to restart, and one that has returned rows stays correct.
+//! of it. If a labeled row may be a total, the whole file is checked, and the reader reports the
+//! doubt before it returns that row.
 //!
 //! Invariant: a row whose neighbors are not known may be a total.
 
 use std::ops::Range;
 
-use swath_common::notes::FileNote;
 use swath_common::table_words::{Label, total_label};
 
+use super::Shape;
 use super::columns::is_vacant;
-use super::footer::Ending;
-use super::kept::Kept;
 use super::labels::LabelFinder;
 use super::quoting::Quoting;
 use super::sum_search::NEIGHBOR_COUNT;
 use super::summary::Suspects;
 use super::sums::is_amount;
-use super::totals::{Totals, add_up, find_label, includes_group_name, is_beside};
-use super::{Excerpt, Shape};
+use super::totals::{add_up, find_label, includes_group_name, is_beside};
 use crate::csv::dialect::Dialect;
 use crate::csv::sniff::sample::{Record, read_records};
-
-/// The number of rows against which the filter of a note is checked.
-const COMPARED_ROWS_MAX: usize = 1000;
 
 /// Looks for the first row that may be a total.
 pub(in crate::csv) struct LabelWatch {
@@ -149,41 +143,6 @@ fn may_be_statistic_of(row: &Record<'_>, side: &[&Record<'_>]) -> bool {
     side.first().is_none_or(|next| find_label(next).is_some())
         || group.has_gap(&row.values)
         || group.is_typed(column)
-}
-
-/// What the check of a whole file adds to its shape.
-#[derive(Debug, Clone)]
-pub(crate) struct LateTotals {
-    skipped: Vec<u64>,
-    last_kept: Option<u64>,
-    pub(in crate::csv) note: Option<FileNote>,
-}
-
-impl LateTotals {
-    /// The excerpt is any part of the data that starts with a row.
-    pub(in crate::csv) fn new(
-        totals: Totals,
-        shape: &Shape,
-        excerpt: &Excerpt<'_>,
-        dialect: &Dialect,
-        names: &[String],
-    ) -> Self {
-        let Totals { rows, mut doubtful, .. } = totals.keep_unwatched(0);
-        let is_inside = |offset: &u64| shape.data_end.is_none_or(|end| *offset < end);
-        let skipped = Vec::from_iter(rows.iter().map(|total| total.offset).filter(is_inside));
-        doubtful.retain(|it| is_inside(&it.offset) && Some(it.offset) > shape.last_kept_total);
-        let records = read_records(dialect, excerpt.text, true, COMPARED_ROWS_MAX);
-        let rows = shape.filter.select(&records, excerpt.text);
-        let kept = Kept { totals: &doubtful, skipped: &skipped, rows: &rows, excerpt, names };
-        let note = kept.report(&mut Ending::default());
-        LateTotals { skipped, last_kept: doubtful.last().map(|total| total.offset), note }
-    }
-
-    pub(in crate::csv) fn apply(&self, shape: &mut Shape) {
-        shape.filter.subtotals.clone_from(&self.skipped);
-        shape.last_kept_total = shape.last_kept_total.max(self.last_kept);
-        shape.has_checked_totals = true;
-    }
 }
 
 #[cfg(test)]

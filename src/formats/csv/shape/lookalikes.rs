@@ -9,7 +9,8 @@ use super::Excerpt;
 use super::columns::{has_gap, is_typed};
 use super::footer::{Ending, Footer};
 use super::sums::{count_significant_digits, is_amount};
-use super::totals::{Totals, find_label};
+use super::total_rows::{Total, find_total};
+use super::totals::find_label;
 use crate::csv::sniff::sample::Record;
 use crate::{FileLayout, FormatDetails};
 
@@ -24,8 +25,6 @@ pub struct Lookalikes {
     /// If all totals and doubtful rows have the form of data: their labels, each with the number of
     /// digits of its row if that has a sum.
     pub total_labels: Vec<(String, usize)>,
-    /// The offset of the first row, if it is such a total.
-    first_total: Option<u64>,
     /// Whether the file is a bare table with a rule for empty rows, or with such rows.
     pub may_have_null_rows: bool,
     /// Whether nothing but empty rows sets the footer or the doubtful last lines apart.
@@ -41,16 +40,13 @@ impl Lookalikes {
     /// Examines all rows of a file, including its totals and its footer.
     pub(super) fn find(
         rows: &[&Record<'_>],
-        totals: &Totals,
+        totals: &[Total],
         ending: &Ending,
         excerpt: &Excerpt<'_>,
     ) -> Self {
         let end = ending.doubtful.map(|it| it.start).or(ending.footer).unwrap_or(usize::MAX);
-        let offset_of = |row: &Record<'_>| excerpt.offset + row.start as u64;
-        let is_sum = |row: &Record<'_>| {
-            totals.contains(offset_of(row))
-                || totals.doubtful.binary_search_by_key(&offset_of(row), |it| it.offset).is_ok()
-        };
+        let is_sum =
+            |row: &Record<'_>| find_total(totals, excerpt.offset + row.start as u64).is_some();
         let (suspects, data): (Vec<&Record<'_>>, Vec<&Record<'_>>) =
             rows.iter().copied().partition(|row| row.start >= end || is_sum(row));
         let describe = |row: &&Record<'_>| {
@@ -82,7 +78,6 @@ impl Lookalikes {
         Lookalikes {
             data_labels,
             total_labels: total_labels.unwrap_or_default(),
-            first_total: rows.first().map(|row| offset_of(row)).filter(|at| totals.contains(*at)),
             may_have_null_rows: false,
             has_empty_ending,
         }
@@ -93,19 +88,21 @@ impl FileLayout {
     /// Reads the rows of [`Lookalikes::total_labels`] as data, without a note.
     pub fn restore_labeled_rows(&mut self) {
         let FormatDetails::Csv(csv) = &mut self.details else { return };
-        csv.data_start = csv.shape.lookalikes.first_total.unwrap_or(csv.data_start);
         csv.shape.filter.subtotals.clear();
-        (csv.shape.footer, csv.shape.data_end) = (Footer::None, None);
-        self.remove_notes([RowsNote::SkippedTotal, RowsNote::KeptTotal]);
-        self.remove_notes([RowsNote::SkippedFooter, RowsNote::KeptFooter]);
+        csv.shape.footer = Footer::None;
+        self.remove_notes([RowsNote::KeptTotal, RowsNote::SkippedFooter, RowsNote::KeptFooter]);
     }
 
     /// Reads the rows in which every field is empty as data, without a note.
     pub fn restore_empty_rows(&mut self) {
+        let has_note = |kind| self.notes.iter().any(|it| it.tag == Some(NoteTag::Rows(kind)));
+        let has_totals = has_note(RowsNote::KeptTotal);
+        let has_doubtful_footer = has_note(RowsNote::KeptFooter);
         let FormatDetails::Csv(csv) = &mut self.details else { return };
         // A file with totals or remarks is a report, whose empty rows are spacing.
-        let has_remarks = csv.shape.data_end.is_some() && !csv.shape.lookalikes.has_empty_ending;
-        if has_remarks || !csv.shape.filter.subtotals.is_empty() {
+        let has_footer = has_doubtful_footer || csv.shape.footer.offset().is_some();
+        let has_remarks = has_footer && !csv.shape.lookalikes.has_empty_ending;
+        if has_remarks || has_totals || !csv.shape.filter.subtotals.is_empty() {
             return;
         }
         csv.shape.keeps_empty_rows = true;

@@ -2,25 +2,27 @@
 //!
 //! ```text
 //! header
-//! rows of dashes or units, a total   -> the data starts after them (body, subheader)
-//! data, with repeated headers,       -> the reader skips them by a RowFilter
-//!   empty rows and subtotals
-//! totals, row counts, footnotes      -> the data ends before them (footer)
+//! rows of dashes or units         -> the data starts after them (body, subheader)
+//! data, with repeated headers     -> the reader skips them by a RowFilter
+//!   and empty rows
+//!   and totals                    -> they are rows in doubt (total_rows)
+//! totals, row counts, footnotes   -> the data ends before them (footer)
 //! ```
 //!
-//! Invariant: a row is skipped only on evidence that data could not give, which is checked for each
-//! row, and always with a note. A word alone is no evidence. A doubtful row is kept, with a note.
-//! `skip_footer => 0` keeps every row below the header.
+//! Invariant: a line is skipped only on evidence that data could not give, and always with a note.
+//! A total is skipped only if it ends the file, or on request. A word alone is no evidence.
+//! `skip_footer => 0` keeps every row below the header, unless totals are skipped on request.
 
 pub(super) mod body;
 mod columns;
 mod details;
 pub(super) mod footer;
+mod forced_quotes;
 mod hierarchy;
-mod kept;
 pub mod labels;
 pub(super) mod late;
 pub mod lookalikes;
+pub(super) mod other_tables;
 pub mod quoting;
 pub(crate) mod row_filter;
 pub(super) mod screen;
@@ -30,10 +32,11 @@ mod sum_search;
 pub(super) mod summary;
 mod sums;
 pub(super) mod tail;
+pub(super) mod total_rows;
 pub(super) mod totals;
 
 use serde::{Deserialize, Serialize};
-use swath_common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
+use swath_common::notes::{Doubt, FileNote, NoteKind, NoteTag, RowsNote};
 use swath_common::units::quote_literal;
 
 pub(super) use self::columns::{is_mostly_typed, is_typed_value};
@@ -42,9 +45,11 @@ use self::labels::Category;
 use self::lookalikes::Lookalikes;
 use self::quoting::Quoting;
 use self::row_filter::RowFilter;
-pub(super) use self::subheader::{is_dash_row, is_units_row};
+pub(super) use self::subheader::{COLUMN_NAMES, is_dash_row, is_units_row};
 use self::summary::Suspects;
 pub(super) use self::sums::is_amount;
+use self::total_rows::Total;
+use super::dialect::TotalRows;
 use super::reader::shorten;
 
 /// Which lines of one file, from the start of its data on, are not rows.
@@ -64,10 +69,12 @@ pub struct Shape {
     pub(crate) suspects: Suspects,
     /// The labels that are frequent in the data of the sample.
     pub(crate) categories: Vec<Category>,
-    /// The offset of the last lines, if the search for a footer has decided on them.
-    pub(crate) data_end: Option<u64>,
-    /// The offset of the last row that a note has called a possible total.
-    pub(crate) last_kept_total: Option<u64>,
+    /// The option `totals`.
+    pub(crate) total_rows: Option<TotalRows>,
+    /// The totals of which it is not yet known whether they are rows, in the order of the file.
+    pub(crate) unreported_totals: Vec<Total>,
+    /// Whether the search for totals has found a mark of swath's writer.
+    pub(crate) is_own_output: bool,
     /// See [`CsvOptions::formula_totals`](super::dialect::CsvOptions::formula_totals).
     pub(crate) formula_totals: Vec<u64>,
     /// The value of `skip` for a later line that may be the real header.
@@ -82,6 +89,7 @@ impl Shape {
     /// Whether rows that inspection has not seen may be totals.
     pub(super) fn may_have_late_totals(&self) -> bool {
         !self.has_checked_totals
+            && self.total_rows.is_none()
             && (self.is_longer_than_sample || matches!(self.footer, Footer::Pending { .. }))
     }
 }
@@ -90,7 +98,7 @@ impl Shape {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verdict {
     Data,
-    /// Read as data, with a note.
+    /// Read as data, with a doubt.
     Doubtful,
     Skip,
 }
@@ -138,6 +146,16 @@ impl Excerpt<'_> {
         FileNote::new(NoteKind::Dialect, format!("{}: {message}", self.file_name))
     }
 
+    /// A doubt about the line at an offset. Such lines make columns VARCHAR, so type errors show it
+    /// as their hint.
+    #[track_caller]
+    pub(super) fn doubt(&self, offset: usize, message: &str, mut doubt: Doubt) -> FileNote {
+        if let Some(line) = self.line_number(offset) {
+            doubt = doubt.at_line(line);
+        }
+        FileNote { tag: Some(NoteTag::OtherRange), doubt: Some(doubt), ..self.note(message) }
+    }
+
     /// A note that many files of a directory may get alike.
     pub(super) fn rows_note(&self, kind: RowsNote, message: &str) -> FileNote {
         FileNote { tag: Some(NoteTag::Rows(kind)), ..self.note(message) }
@@ -152,11 +170,6 @@ fn with_keep_hint(note: FileNote) -> FileNote {
 /// The start of a record as a string literal.
 fn quote_record(record: &[u8]) -> String {
     quote_literal(&shorten(&String::from_utf8_lossy(trim_line_ending(record))))
-}
-
-/// A column name as an identifier in a hint.
-fn quote_name(name: &str) -> String {
-    format!("\"{}\"", name.replace('"', "\"\""))
 }
 
 /// Removes trailing carriage returns and line feeds. Tabs and spaces stay: they may be delimiters.

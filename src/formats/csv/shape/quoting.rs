@@ -1,13 +1,14 @@
 //! Needless quotes, by which the CSV writer marks a data row that looks like a total or a remark.
 //!
-//! They mean nothing in a file that quotes all of its strings. The writer also quotes a header that
-//! looks like data, and a number of a total whose label needs quotes anyway. A small result is
-//! marked only if a row would be lost.
+//! A file that quotes all of its strings has another mark, in `forced_quotes.rs`. The writer also
+//! quotes a header that looks like data, and a number of a total whose label needs quotes anyway. A
+//! small result is marked only if a row would be lost or, in a file, be in doubt.
 
 use serde::{Deserialize, Serialize};
 use swath_common::table_words::total_label;
 
 use super::columns::is_typed_value;
+use super::forced_quotes::ForcedQuotes;
 use super::totals::find_label;
 use crate::csv::dialect::Dialect;
 use crate::csv::sniff::sample::Record;
@@ -22,6 +23,7 @@ const ROWS_MAX: usize = 100;
 pub(crate) struct Quoting {
     /// The delimiter, if the file has double quotes only where they are needed, or as a mark.
     delimiter: Option<u8>,
+    forced: ForcedQuotes,
 }
 
 impl Quoting {
@@ -32,13 +34,20 @@ impl Quoting {
         text: &[u8],
     ) -> Self {
         let is_usual = dialect.quote == Some(b'"') && dialect.has_plain_delimiter();
-        let quoting = Quoting { delimiter: dialect.delimiter.filter(|_| is_usual) };
+        let Some(delimiter) = dialect.delimiter.filter(|_| is_usual) else {
+            return Quoting::default();
+        };
+        let quoting = Quoting { delimiter: Some(delimiter), ..Quoting::default() };
         let is_quoted = |row: &&Record<'_>| quoting.has_quoted_word(row, text);
         let rows = &rows[..rows.len().min(ROWS_MAX)];
         let quoted_rows = rows.iter().filter(is_quoted).filter(|row| find_label(row).is_none());
         let quotes_all = header.iter().any(|row| is_quoted(&row))
             || quoted_rows.count() > MARKED_ROWS_MIN.max(rows.len() / 2);
-        if quotes_all { Quoting::default() } else { quoting }
+        if quotes_all {
+            Quoting { delimiter: None, forced: ForcedQuotes::detect(delimiter, header, rows) }
+        } else {
+            quoting
+        }
     }
 
     pub(super) fn can_mark(self) -> bool {
@@ -48,11 +57,33 @@ impl Quoting {
     /// Whether a record of `text` has a word or an empty field in needless quotes, or a number
     /// beside a label that needs them.
     pub(super) fn is_marked(self, row: &Record<'_>, text: &[u8]) -> bool {
-        let Some(delimiter) = self.delimiter else { return false };
+        let Some(delimiter) = self.delimiter else {
+            return find_label(row).is_some() && self.forced.is_marked(row);
+        };
         let line = super::trim_line_ending(&text[row.start..row.end]);
         self.has_quoted_word(row, text)
             || has_marked_number(row, delimiter)
             || line.split(|byte| *byte == delimiter).any(|field| field == b"\"\"")
+    }
+
+    /// Like [`Quoting::is_marked`] for a row with a label, but without an empty string in quotes,
+    /// which other programs write too.
+    pub(super) fn marks_label(self, row: &Record<'_>, text: &[u8]) -> bool {
+        self.has_quoted_word(row, text)
+            || self.delimiter.is_some_and(|delimiter| has_marked_number(row, delimiter))
+            || self.forced.is_marked(row)
+    }
+
+    /// Whether a row has no key and one number in needless quotes, as the total of a ROLLUP does.
+    pub(super) fn marks_grand_total(self, row: &Record<'_>) -> bool {
+        if !row.cell(0).is_empty() {
+            return false;
+        }
+        let (Some(delimiter), [idx]) = (self.delimiter, &row.quoted[..]) else {
+            return self.forced.is_marked(row);
+        };
+        let value = row.cell(*idx);
+        !needs_quotes(value, delimiter) && is_typed_value(value)
     }
 
     /// Whether any of the first rows has a mark. Without words, that is one number in quotes.
@@ -99,7 +130,7 @@ pub fn is_plain_word(value: &str, delimiter: u8) -> bool {
     !needs_quotes(value, delimiter) && !is_typed_value(value)
 }
 
-fn needs_quotes(value: &str, delimiter: u8) -> bool {
+pub(super) fn needs_quotes(value: &str, delimiter: u8) -> bool {
     is_lost_without_quotes(value.as_bytes())
         || value.bytes().any(|byte| [delimiter, b'"', b'\n', b'\r'].contains(&byte))
 }

@@ -4,7 +4,6 @@
 //! so every task of a scan, and every later sample, skips the same rows.
 
 use serde::{Deserialize, Serialize};
-use swath_common::notes::SKIPPED_SUBTOTALS;
 
 use super::{quote_record, trim_line_ending};
 use crate::csv::dialect::Dialect;
@@ -21,7 +20,7 @@ pub(crate) struct RowFilter {
     pub(super) empty_rows: Option<EmptyRows>,
     /// If the file starts with a comment: its number of columns, which a comment does not have.
     pub(super) commented_width: Option<usize>,
-    /// The offsets of the subtotals in the decoded file, in ascending order.
+    /// With `totals => 'skip'`, their offsets in the decoded file, in ascending order.
     pub(super) subtotals: Vec<u64>,
 }
 
@@ -41,17 +40,16 @@ impl Skipped {
             Skipped::RepeatedHeader => "skipped repeated header lines",
             Skipped::Empty => "skipped rows in which every field is empty",
             Skipped::Comment => "skipped comment lines",
-            Skipped::Subtotal => SKIPPED_SUBTOTALS,
+            Skipped::Subtotal => "skipped totals",
         }
     }
 
     /// What that note says about the first record.
     pub(crate) fn describe_first(self, file_name: &str, line: u64, record: &[u8]) -> String {
-        let quoted = match self {
-            Skipped::Subtotal => format!(", {}", quote_record(record)),
-            _ => String::new(),
-        };
-        format!("line {line} of {file_name}{quoted}; to keep every row: skip_footer => 0")
+        match self {
+            Skipped::Subtotal => format!("line {line} of {file_name}, {}", quote_record(record)),
+            _ => format!("line {line} of {file_name}; to keep every row: skip_footer => 0"),
+        }
     }
 }
 

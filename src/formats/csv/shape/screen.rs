@@ -28,6 +28,7 @@ impl Shape {
             footer: if truncated { Footer::Pending { line_count: None } } else { Footer::None },
             lookalikes: self.lookalikes.for_sibling(),
             quoting: self.quoting,
+            total_rows: self.total_rows,
             categories: self.categories.clone(),
             ..Shape::default()
         }

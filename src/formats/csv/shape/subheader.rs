@@ -9,6 +9,10 @@ use crate::csv::sniff::sample::Record;
 const ROWS_MAX: usize = 3;
 /// Words that are not units are a header only above this many columns of numbers or dates.
 const LABELED_COLUMNS_MIN: usize = 3;
+/// Words that columns are often named, and that few values are.
+pub(in crate::csv) const COLUMN_NAMES: &str = "name id key code word text line value label title \
+    item type tag category status city country email url path file description comment note \
+    message column";
 
 /// Whether every value of a record is made of dashes.
 pub(in crate::csv) fn is_dash_row(row: &Record<'_>) -> bool {
@@ -45,12 +49,13 @@ pub(super) fn count_candidates(rows: &[&Record<'_>]) -> usize {
 
 /// Decides whether a candidate is a subheader. `data` are the rows below all candidates.
 pub(super) fn judge_subheader(row: &Record<'_>, data: &[&Record<'_>]) -> Verdict {
+    let lacks_key = is_vacant(row.cell(0))
+        && !data.is_empty()
+        && data.iter().all(|other| !is_vacant(other.cell(0)));
     if is_dash_row(row) {
-        return match is_rule(row, data) {
-            true => Verdict::Skip,
-            false if has_gap(row, data) => Verdict::Doubtful,
-            false => Verdict::Data,
-        };
+        // A dash is also the unit of a count, and such a row has no value to lose.
+        let has_only_units = row.cell(0).is_empty() && lacks_key;
+        return if is_rule(row, data) || has_only_units { Verdict::Skip } else { Verdict::Data };
     }
     let cells = row.filled().filter(|(_, cell)| !is_vacant(cell));
     let (over_typed, over_strings): (Vec<_>, Vec<_>) =
@@ -89,9 +94,19 @@ pub(super) fn judge_subheader(row: &Record<'_>, data: &[&Record<'_>]) -> Verdict
         _ => has_no_data,
     };
     let has_labels = !units.is_empty() || over_typed.len() >= 2 || is_description(over_typed[0].1);
+    // One word in place of a number is ordinary, unless the row also lacks its key.
+    let has_long_units = units.iter().filter(|unit| unit.len() > 1).count() >= 2;
+    let is_name = |cell: &str| COLUMN_NAMES.split(' ').any(|name| name.eq_ignore_ascii_case(cell));
+    let names_keys = value_count == 0
+        && is_name(row.cell(0))
+        && !data.iter().any(|other| is_name(other.cell(0)));
+    let is_unlike_data = lacks_key && has_labels
+        || labels_key && label_count >= 2
+        || has_long_units && !has_key
+        || names_keys;
     if is_proven {
         Verdict::Skip
-    } else if has_no_data || data.len() >= 2 && has_labels {
+    } else if is_unlike_data && (has_no_data || data.len() >= 2) {
         Verdict::Doubtful
     } else {
         Verdict::Data

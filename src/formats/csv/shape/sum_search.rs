@@ -1,7 +1,7 @@
 //! Finds the rows that equal the sum of their neighbors, with or without a label.
 //!
-//! Such a row is only reported. Data can have the same sums, by chance or as the result of
-//! `ROLLUP`, so skipping one needs the proof of [`super::totals`].
+//! Such a row is only in doubt. Data can have the same sums, by chance or as the result of
+//! `ROLLUP`, so a footer needs the proof of [`super::totals`].
 //!
 //! The rows are seen once. The sum of any run of them is the difference of two running sums, and
 //! only runs that start at a boundary are tried, because some other run nearly always matches.
@@ -13,11 +13,11 @@ use swath_common::table_words::{Label, is_missing, total_label};
 use super::Excerpt;
 use super::columns::is_vacant;
 use super::hierarchy::{self, Cell};
-use super::kept::{Locator, TOTALS_MAX, Total};
 use super::summary::Block;
 use super::sums::{
     Amount, EPSILON, ROUNDING_SHARE, Sums, count_significant_digits, is_amount, parse_readings,
 };
+use super::total_rows::{Locator, Total};
 use super::totals::{DISTINCTIVE_DIGITS_MIN, add_up};
 use crate::csv::sniff::sample::Record;
 
@@ -25,14 +25,16 @@ use crate::csv::sniff::sample::Record;
 const SET_APART_DIGITS_MIN: usize = 4;
 /// This many digits in several columns are evidence alone.
 const CONVINCING_DIGITS_MIN: usize = 5;
-/// The search ends after this many cells, since it can only produce a note.
-const CELLS_MAX: usize = 600_000;
 /// A label is a category if fewer than one in this many of its rows match a sum.
 pub(super) const CATEGORY_FACTOR: usize = 3;
 /// A table has about eight runs of rows that could match, which costs this many bits.
 const TRIES_BITS: f64 = 3.0;
 /// What a label or an empty first cell adds to the weight of a match.
-const ODD_KEY_BITS: f64 = 8.0;
+const ODD_KEY_BITS: f64 = 10.0;
+/// What each doubling of a run adds: a row of data is seldom as large as many others together.
+const DOUBLING_BITS: f64 = 4.0;
+/// A match of less weight is a coincidence, which a directory of small files is likely to have.
+pub(super) const DOUBT_BITS_MIN: f64 = 14.0;
 /// The squares of some terms as a share of the square of the only large one.
 const REPEAT_SHARES: Range<f64> = 1.0 - SHARE_ERROR..1.01;
 const SHARE_ERROR: f64 = 1e-10;
@@ -109,13 +111,19 @@ struct Evidence {
 }
 
 impl Evidence {
-    /// How unlikely it is that a row of data matches so well.
-    fn bits(self, row: &Total) -> f64 {
-        let key_bits = if self.is_named || row.cells[0].is_empty() { ODD_KEY_BITS } else { 0.0 };
-        match self.is_named && self.digit_count >= DISTINCTIVE_DIGITS_MIN {
-            true => f64::INFINITY,
-            false => self.digit_count as f64 * std::f64::consts::LOG2_10 + key_bits,
+    /// How unlikely it is that a row of data matches a run of `len` rows so well.
+    fn bits(self, row: &Total, len: usize) -> f64 {
+        let is_only_label = |cell: &String| {
+            is_all(cell) || matches!(total_label(cell), Some(Label::Plain | Label::Explicit))
+        };
+        let is_distinctive = self.digit_count >= DISTINCTIVE_DIGITS_MIN;
+        if self.is_named && (is_distinctive || row.cells.iter().any(is_only_label)) {
+            return f64::INFINITY;
         }
+        let digit_bits = self.digit_count as f64 * std::f64::consts::LOG2_10;
+        let key_bits = if self.is_named || row.cells[0].is_empty() { ODD_KEY_BITS } else { 0.0 };
+        let len_bits = DOUBLING_BITS * (len.max(2) as f64 / 2.0).log2();
+        digit_bits + key_bits + len_bits + f64::from(u8::from(self.is_convincing))
     }
 }
 
@@ -163,11 +171,12 @@ pub(super) struct SumSearch {
     /// The rows that may be the total of all others.
     outliers: Vec<Candidate>,
     last: Option<Candidate>,
+    /// Whether the last subtotal has a label or an empty cell, as the next one then does.
+    has_odd_subtotal: bool,
     matches: Vec<Match>,
     /// What [`hierarchy`] has found in each chunk of the file.
-    nested: Vec<Total>,
+    nested: Vec<(Total, f64)>,
     record_count: usize,
-    cell_count: usize,
     /// The rows that have the value `all`.
     all_count: usize,
     /// Whether a row with numbers has a label of any kind.
@@ -179,9 +188,6 @@ pub(super) struct SumSearch {
 impl SumSearch {
     /// Adds the next rows of the file, whose offsets refer to the excerpt.
     pub(super) fn add_rows(&mut self, rows: &[&Record<'_>], excerpt: &Excerpt<'_>) {
-        if self.cell_count > CELLS_MAX {
-            return;
-        }
         let (mut locator, mut last) = (Locator::new(excerpt), None);
         let mut cells = Vec::with_capacity(rows.iter().map(|row| row.values.len()).sum());
         // The cells of each row that has a number, and its position.
@@ -213,18 +219,16 @@ impl SumSearch {
             amounts: (0..row.values.len()).map(|idx| parse_readings(row.cell(idx))).collect(),
         });
         let mut locator = Locator::new(excerpt);
-        self.cell_count += cells.len();
-        let found = hierarchy::find_totals(&cells, &ranges).into_iter();
-        for (idx, bits) in found.take(TOTALS_MAX.saturating_sub(self.nested.len())) {
+        for (idx, bits) in hierarchy::find_totals(&cells, &ranges) {
             let index = positions[idx];
-            self.nested.push(locator.locate(rows[index - first_index], index).with_chance(bits));
+            self.nested.push((locator.locate(rows[index - first_index], index), bits));
         }
     }
 
     /// Adds the next rows of the file, of which none is a total.
     pub(super) fn add_block(&mut self, Block { sums, record_count, last_row }: &Block) {
         self.record_count += record_count;
-        if sums.row_count == 0 || self.cell_count > CELLS_MAX {
+        if sums.row_count == 0 {
             return;
         }
         let width = self.magnitudes.len().max(sums.columns.len());
@@ -270,7 +274,12 @@ impl SumSearch {
         let has_label = is_labeled && find_wide_label(&row.values).is_some();
         self.has_label |= is_labeled;
         self.all_count += usize::from(has_label && row.values.iter().any(|cell| is_all(cell)));
-        if let Some((level, evidence)) = self.compare_with_rows_above(row, amounts, has_label) {
+        let is_odd = || has_label || row.values.iter().any(|cell| is_vacant(cell.trim_ascii()));
+        // Between such subtotals, an ordinary row matches by chance, unless it is their total.
+        if let Some((level, evidence)) = self.compare_with_rows_above(row, amounts, has_label)
+            && (!self.has_odd_subtotal || level > 1 || evidence.is_named || is_odd())
+        {
+            self.has_odd_subtotal = is_odd();
             self.add_subtotal(locate(), level, evidence);
             return false;
         }
@@ -297,7 +306,8 @@ impl SumSearch {
             }
             self.headings.push(Heading { row: locate(), start: self.rows.clone(), chain });
         }
-        if has_label {
+        // A subtotal that does not add up must not hide the later ones.
+        if has_label || self.has_odd_subtotal && is_odd() {
             self.starts[0].clone_from(&self.rows);
         }
         true
@@ -328,7 +338,7 @@ impl SumSearch {
         let previous = self.matches.last().filter(|it| !it.is_heading && it.end >= start);
         let chain = previous.map_or(self.matches.len(), |it| it.chain);
         let (is_from_start, end) = (start == 0, self.rows.row_count);
-        self.add_match(Match {
+        self.matches.push(Match {
             row,
             evidence,
             is_heading: false,
@@ -354,7 +364,7 @@ impl SumSearch {
         let chain = chain.unwrap_or(self.matches.len());
         let (is_from_start, end) = (start.row_count == 1, self.rows.row_count);
         self.next_chain = Some(chain);
-        self.add_match(Match {
+        self.matches.push(Match {
             row,
             evidence,
             is_heading: true,
@@ -363,12 +373,6 @@ impl SumSearch {
             is_from_start,
             end,
         });
-    }
-
-    fn add_match(&mut self, found: Match) {
-        if self.matches.len() < TOTALS_MAX {
-            self.matches.push(found);
-        }
     }
 
     /// Compares a row with the rows since `start`. `None` if chance explains any sum that matches.
@@ -474,8 +478,9 @@ impl SumSearch {
         )
     }
 
-    /// The rows that may be totals, in no particular order. Some occur twice.
-    pub(super) fn finish(mut self) -> Vec<Total> {
+    /// The rows that may be totals, each with its weight in bits. They have no particular order,
+    /// and some occur twice.
+    pub(super) fn finish(mut self) -> Vec<(Total, f64)> {
         // A chain needs one convincing match, or two others.
         let mut weights = vec![0; self.matches.len()];
         let mut bits = vec![-TRIES_BITS; self.matches.len()];
@@ -485,11 +490,11 @@ impl SumSearch {
         self.matches.retain(|it| !(is_category && has_all(&it.row)));
         let mut covered_counts = vec![0; weights.len()];
         self.matches.iter().for_each(|it| covered_counts[it.chain] += it.len);
-        for Match { row, evidence, chain, is_from_start, end, .. } in &self.matches {
+        for Match { row, evidence, chain, len, is_from_start, end, .. } in &self.matches {
             // Real subtotals go on through the table, and coincidences soon end.
             let is_short = covered_counts[*chain] * CHAIN_SHARE_MIN < self.rows.row_count;
             let covers_all = *is_from_start && *end == self.rows.row_count;
-            bits[*chain] += evidence.bits(&row.total);
+            bits[*chain] += evidence.bits(&row.total, *len);
             weights[*chain] += match evidence.is_trivial {
                 // The total of a table of one row shows only by its empty key.
                 true if covers_all && row.total.cells[0].is_empty() => 2,
@@ -510,11 +515,12 @@ impl SumSearch {
         let grand_total = self.outliers.iter().chain(&self.last).filter(is_new).find_map(|row| {
             let mut excluded = headings.clone();
             excluded.add(&row.total.cells, &row.amounts);
+            let len = self.rows.row_count.saturating_sub(excluded.row_count);
             self.compare(&row.total.cells, &row.amounts, &excluded, true)
                 .filter(|it| it.is_convincing || it.digit_count >= DISTINCTIVE_DIGITS_MIN)
-                .map(|it| row.total.clone().with_chance(it.bits(&row.total) - TRIES_BITS))
+                .map(|it| (row.total.clone(), it.bits(&row.total, len) - TRIES_BITS))
         });
-        let matches = self.matches.into_iter().map(|it| it.row.total.with_chance(bits[it.chain]));
+        let matches = self.matches.into_iter().map(|it| (it.row.total, bits[it.chain]));
         matches.chain(grand_total).chain(self.nested).collect()
     }
 }

@@ -9,6 +9,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use super::Shape;
+use super::footer::TAIL_LEN_BYTES;
 use super::labels::LabelFinder;
 use super::row_filter::QuickFilter;
 use super::stride_sums::StrideColumn;
@@ -36,8 +37,8 @@ pub(crate) struct Suspects {
     pub(in crate::csv) has_doubts: bool,
     /// Whether nothing else is to be checked, so that the rest of the file is not read.
     pub(in crate::csv) has_only_doubts: bool,
-    /// The offset from which the last rows are searched one by one.
-    pub(in crate::csv) tail_start: Option<u64>,
+    /// Whether totals without a label lie between the rows, so that all are searched one by one.
+    pub(in crate::csv) needs_each_row: bool,
 }
 
 impl Suspects {
@@ -50,6 +51,10 @@ impl Suspects {
             columns.iter_mut().enumerate().for_each(|(idx, it)| *it |= is_amount(row.cell(idx)));
         }
         Suspects { columns, ..Suspects::default() }
+    }
+
+    pub(super) fn for_all_columns(width: usize, has_doubts: bool) -> Self {
+        Suspects { columns: vec![true; width], has_doubts, ..Suspects::default() }
     }
 
     /// Whether a labeled row has a number in a column that is not added up.
@@ -84,8 +89,7 @@ pub(in crate::csv) struct Summarizer<'a> {
     dialect: &'a Dialect,
     shape: &'a Shape,
     columns: &'a [bool],
-    /// Only rows in this part of the file are put in blocks.
-    middle: Range<u64>,
+    head_end: u64,
     labels: LabelFinder,
     scanner: Option<Scanner>,
     tokenizer: Tokenizer,
@@ -93,7 +97,7 @@ pub(in crate::csv) struct Summarizer<'a> {
 }
 
 impl<'a> Summarizer<'a> {
-    /// The rows before `head_end` are seen one by one.
+    /// The rows before `head_end` and the last rows are seen one by one.
     pub(in crate::csv) fn new(
         dialect: &'a Dialect,
         shape: &'a Shape,
@@ -101,13 +105,13 @@ impl<'a> Summarizer<'a> {
         head_end: u64,
     ) -> Self {
         // A frequent label may then be that of subtotals, which a grand total does not include.
-        let has_doubts = suspects.has_doubts || shape.last_kept_total.is_some();
+        let categories: &[_] = if suspects.has_doubts { &[] } else { &shape.categories[..] };
         Summarizer {
             dialect,
             shape,
             columns: &suspects.columns,
-            middle: head_end..suspects.tail_start.unwrap_or(u64::MAX),
-            labels: LabelFinder::new(dialect, if has_doubts { &[] } else { &shape.categories[..] }),
+            head_end,
+            labels: LabelFinder::new(dialect, categories),
             scanner: Scanner::new(dialect).filter(|_| suspects.columns.len() > 1),
             tokenizer: Tokenizer::new(dialect),
             quick_filter: QuickFilter::new(&shape.filter),
@@ -120,10 +124,12 @@ impl<'a> Summarizer<'a> {
         let labels = self.labels.find(text).into_iter().map(|cell| cell.start);
         let formulas = self.shape.formula_totals.iter().filter_map(|it| it.checked_sub(offset));
         let formulas = formulas.map(|at| at as usize).take_while(|at| *at < text.len());
+        let tail_len = if truncated { 0 } else { TAIL_LEN_BYTES };
         let mut chunk = Chunk {
             file: self,
             text,
             offset,
+            middle: self.head_end..offset + text.len().saturating_sub(tail_len) as u64,
             stops: labels.chain(formulas).collect(),
             quote: self.dialect.quote.filter(|quote| memchr::memchr(*quote, text).is_some()),
             outlier_count: 0,
@@ -158,6 +164,8 @@ struct Chunk<'a> {
     file: &'a Summarizer<'a>,
     text: &'a [u8],
     offset: u64,
+    /// Only rows in this part of the file are put in blocks.
+    middle: Range<u64>,
     /// Offsets in the rows that may be totals.
     stops: BTreeSet<usize>,
     /// The quote, if the text has any.
@@ -171,7 +179,7 @@ struct Chunk<'a> {
 impl Chunk<'_> {
     /// The offset up to which the rows from `start` on may be put in a block.
     fn find_block_end(&self, start: usize) -> usize {
-        let middle = &self.file.middle;
+        let middle = &self.middle;
         if !middle.contains(&(self.offset + start as u64)) {
             return start;
         }
@@ -324,7 +332,7 @@ mod tests {
             let mut summarizer = Summarizer::new(&dialect, &shape, &suspects, 0);
             let [vectorized, scalar] = [(); 2].map(|()| {
                 let (mut sums, parts) =
-                    (Sums::default(), summarizer.summarize(text.as_bytes(), 0, false).parts);
+                    (Sums::default(), summarizer.summarize(text.as_bytes(), 0, true).parts);
                 for (block, rows) in parts {
                     sums.merge(&block.sums);
                     for row in read_records(&dialect, &text.as_bytes()[rows], false, usize::MAX) {

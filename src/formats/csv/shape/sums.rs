@@ -8,6 +8,8 @@ use super::columns::is_vacant;
 const DECIMAL_MARKS: [char; 2] = ['.', ','];
 /// How far a total of rounded values may be from their sum, as a share of it.
 pub(super) const ROUNDING_SHARE: f64 = 0.005;
+/// A total may lack some of the rows, and still have this share of their sum.
+const NEAR_SUM_SHARE: f64 = 0.9;
 /// The relative error of a sum of doubles.
 pub(super) const EPSILON: f64 = 1e-12;
 /// A value of this many times the mean of its column may be the total of a large group.
@@ -236,6 +238,24 @@ impl Sums {
         self.read(idx, cell).any(|(total, terms)| {
             terms.nonzero_count * 2 > self.row_count
                 && total.value.abs() + total.last_digit / 2.0 >= terms.magnitude
+        })
+    }
+
+    /// The size of a cell if it exceeds each value of its column, and those values.
+    fn read_if_largest(&self, idx: usize, cell: &str) -> Option<(f64, Terms)> {
+        let (amount, terms) = self.read(idx, cell).max_by_key(|(_, terms)| terms.count)?;
+        let size = amount.value.abs();
+        (size > terms.largest()).then_some((size, terms))
+    }
+
+    pub(super) fn is_exceeded_by(&self, idx: usize, cell: &str) -> bool {
+        self.read_if_largest(idx, cell).is_some()
+    }
+
+    /// Whether a cell is about the sum of several values or more, as when some are withheld.
+    pub(super) fn is_reached_by(&self, idx: usize, cell: &str) -> bool {
+        self.read_if_largest(idx, cell).is_some_and(|(size, terms)| {
+            terms.nonzero_count > 1 && size >= terms.sum.abs() * NEAR_SUM_SHARE
         })
     }
 

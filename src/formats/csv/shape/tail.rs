@@ -10,12 +10,12 @@ use swath_common::table_words::is_row_count;
 use swath_common::units::{format_bytes, format_counted};
 
 use super::footer::{Ending, Table, count_candidates, is_candidate};
-use super::kept::Kept;
 use super::sum_search::{NEIGHBOR_COUNT, may_be_sum};
 use super::summary::Suspects;
+use super::total_rows::report_unchecked_total;
 use super::totals::{Totals, find_label, may_be_total};
 use super::{Excerpt, Shape};
-use crate::csv::dialect::Dialect;
+use crate::csv::dialect::{Dialect, TotalRows};
 use crate::csv::sniff::sample::{Record, read_records};
 
 /// How many lines of a tail are tried as the start of a record.
@@ -26,14 +26,13 @@ pub(in crate::csv) struct Tail<'a> {
     pub(in crate::csv) excerpt: Excerpt<'a>,
     /// Whether the text is all data of the file. Otherwise it may start inside a record.
     pub(in crate::csv) is_complete: bool,
-    /// The offset before which a reader has already returned the rows.
-    pub(in crate::csv) passed: u64,
     pub(in crate::csv) dialect: &'a Dialect,
     pub(in crate::csv) names: &'a [String],
 }
 
 impl<'a> Tail<'a> {
-    /// Resolves the pending footer of `shape`, and returns the notes.
+    /// Resolves the pending footer of `shape`, and returns the notes on it.
+    /// [`Shape::report_totals`] must follow.
     ///
     /// `check_totals` reads all rows, unless that is impossible. It is called only if the footer may
     /// have a total, and `first_line` only for a note.
@@ -48,57 +47,55 @@ impl<'a> Tail<'a> {
     ) -> Result<Vec<FileNote>> {
         let text = self.excerpt.text;
         shape.is_longer_than_sample = true;
-        if let Some(count) = shape.footer.line_count() {
-            let end = self.find_last_lines(count)?;
-            let records = self.read(&text[..end], shape).unwrap_or_default();
-            let rows = shape.filter.select(&records, text);
-            Ending::specified(end, &rows, &self.excerpt, &shape.filter).apply(&self.excerpt, shape);
-            return Ok(Vec::new());
-        }
-        let records = if self.ends_with_full_row() { None } else { self.read(text, shape) };
+        let specified = shape.footer.line_count().map(|count| self.find_last_lines(count));
+        let specified = specified.transpose()?;
+        let records = match specified {
+            Some(end) => self.read(&text[..end], shape),
+            None if self.ends_with_full_row() => None,
+            None => self.read(text, shape),
+        };
         let records = records.unwrap_or_default();
         let rows = shape.filter.select(&records, text);
-        let (mut totals, mut kept) = (Vec::new(), Vec::new());
-        if !shape.has_checked_totals
+        let mut notes = Vec::new();
+        if shape.may_have_late_totals()
             && let Some(start) = self.find_possible_total(&rows)
         {
-            let offset = self.excerpt.offset + start as u64;
             let last = &rows[rows.partition_point(|row| row.start < start)..];
-            // A row without a label may be the total of only the last rows.
-            let has_label = last.iter().any(|row| find_label(row).is_some());
-            let tail_start = Some(if has_label { offset } else { self.excerpt.offset });
-            shape.suspects =
-                Suspects { tail_start, ..Suspects::new(self.names.len(), last.iter().copied()) };
-            if let Some(all) = check_totals(shape)? {
-                let Totals { rows, doubtful, .. } = all.keep_unwatched(self.passed);
-                shape.filter.subtotals = rows.iter().map(|total| total.offset).collect();
+            shape.suspects = Suspects::new(self.names.len(), last.iter().copied());
+            if let Some(totals) = check_totals(shape)? {
+                shape.add_totals(totals);
                 shape.has_checked_totals = true;
-                totals = doubtful;
-                totals.retain(|total| Some(total.offset) > shape.last_kept_total);
-                kept.extend(totals.iter().map(|total| total.offset));
             } else {
-                kept.push(offset);
+                notes.push(report_unchecked_total(&self.excerpt, start));
             }
         }
-        let mut ending = self.table(shape).find_ending(&rows, &self.excerpt, &shape.filter, &kept);
-        ending.footer = ending.footer.filter(|at| !self.is_quoted(*at));
-        ending.doubtful = ending.doubtful.filter(|it| {
-            !self.is_quoted(it.start)
-                && shape.last_kept_total < Some(self.excerpt.offset + it.row as u64)
-        });
-        let (skipped, names) = (&shape.filter.subtotals, self.names);
-        let kept = Kept { totals: &totals, skipped, rows: &rows, excerpt: &self.excerpt, names };
-        let mut notes = Vec::from_iter(kept.report(&mut ending));
+        let ending = match specified {
+            Some(end) => Ending::specified(end),
+            None => self.find_ending(&rows, shape),
+        };
         if ending.has_notes() {
             self.excerpt.first_line = first_line();
-            notes.extend(ending.notes(&self.excerpt, &shape.filter));
+            notes.extend(ending.notes(&self.excerpt));
         }
         ending.apply(&self.excerpt, shape);
         Ok(notes)
     }
 
+    fn find_ending(&self, rows: &[&Record<'_>], shape: &Shape) -> Ending {
+        let mut ending =
+            self.table(shape).find_ending(rows, &self.excerpt, &shape.unreported_totals);
+        ending.footer = ending.footer.filter(|at| !self.is_quoted(*at));
+        ending.doubtful = ending.doubtful.filter(|it| !self.is_quoted(it.start));
+        ending
+    }
+
     fn table(&self, shape: &Shape) -> Table<'a> {
-        Table { dialect: self.dialect, width: self.names.len(), quoting: shape.quoting }
+        Table {
+            dialect: self.dialect,
+            width: self.names.len(),
+            quoting: shape.quoting,
+            keeps_totals: shape.total_rows == Some(TotalRows::Keep),
+        }
     }
 
     fn find_last_lines(&self, count: usize) -> Result<usize> {

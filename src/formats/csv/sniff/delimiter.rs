@@ -196,14 +196,14 @@ pub(super) fn report_aligned_rows(
     });
     let skipped = memchr::memchr_iter(dialect.newline, &body[..rows[0].start]).count();
     let message =
-        format!("{file_name}: read as one column, although most lines have numbers between spaces");
+        format!("{file_name}: read as one column, because the lines differ in their fields");
     let options = format!(
         "delim => {}, skip => {}, header => false, ragged => 'pad', names => [{}]",
         quote_literal(&runs.delimiter_option()?),
         dialect.skip_lines + skipped,
         Vec::from_iter(names).join(", ")
     );
-    Some(FileNote::new(NoteKind::Dialect, message).with_options("to split them", options))
+    Some(FileNote::new(NoteKind::Dialect, message).with_options("to split them at spaces", options))
 }
 
 /// Detects spaces that belong to the delimiter, as in `a, b` or in the output of psql.

@@ -2,9 +2,10 @@
 //!
 //! Each candidate is scored by how consistently it splits the sampled records into the same number
 //! of fields. Options that the user specified are fixed in every candidate. When two delimiters
-//! score about the same, a note says so.
+//! score about the same, [`super::rival`] compares them.
 
-use swath_common::notes::{FileNote, NoteKind, NoteTag};
+use swath_common::notes::{FileNote, NoteKind};
+use swath_common::table_words::is_sentence;
 use swath_common::units;
 
 use super::comments::sniff_comment;
@@ -12,6 +13,7 @@ use super::delimiter::{Usual, detect_padding, report_aligned_rows};
 use super::directives::Directives;
 use super::header::begins_with_names;
 use super::header_search::PREAMBLE_RECORDS_MAX;
+use super::rival::{fits_as_well, has_punctuating_commas_only, report_rival};
 use super::sample::{is_text_value, read_records, skip_lines, walk_records};
 use super::{lines, row_names};
 use crate::csv::dialect::{CsvOptions, Dialect, Padding};
@@ -157,7 +159,7 @@ fn report_unusual_delimiter(dialect: &Dialect, file_name: &str) -> FileNote {
 struct Choice {
     dialect: Dialect,
     score: Score,
-    /// A candidate with another delimiter that scores almost as well.
+    /// A candidate with another delimiter that fits as well.
     rival: Option<Dialect>,
 }
 
@@ -201,23 +203,23 @@ fn choose_dialect(
             }
         }
     }
-    if let (Some((_, _, dialect)), Some((_, other))) = (&best, &rival)
-        && dialect.delimiter == Some(b',')
-        && has_decimal_commas_only(&body[start..])
-        && let Some(other_score) = score(other, &body[start..], truncated, options.quote.is_none())
+    let (_, best_score, dialect) = best?;
+    let rival = rival.map(|(_, other)| other);
+    let text = &body[start..];
+    let is_comma = |it: &Dialect| it.delimiter == Some(b',');
+    let is_equal =
+        |other: &Dialect| fits_as_well([&dialect, other], text, truncated, best_score.preamble);
+    // With `Ulm;12,50` or `Ulm;Doe, Jane` in each line, the comma is no delimiter.
+    if let Some(other) = &rival
+        && is_comma(&dialect)
+        && (has_decimal_commas_only(text) || has_punctuating_commas_only(text) && is_equal(other))
+        && let Some(score) = score(other, text, truncated, options.quote.is_none())
     {
-        // With `Ulm;12,50` in each line, a comma that is always between digits is no delimiter.
-        let comma = dialect.clone();
-        best = Some((0.0, other_score, other.clone()));
-        rival = Some((0.0, comma));
+        return Some(Choice { dialect: other.clone(), score, rival: None });
     }
-    let (_, score, dialect) = best?;
-    // A delimiter that does not split the header as well is a part of the values.
-    let splits_header = |other: &Dialect| {
-        let records = read_records(other, &body[start..], truncated, score.preamble + 1);
-        records.last().is_some_and(|header| header.values.len() > 1)
-    };
-    Some(Choice { dialect, score, rival: rival.map(|(_, other)| other).filter(splits_header) })
+    let is_punctuation = |other: &Dialect| is_comma(other) && has_punctuating_commas_only(text);
+    let rival = rival.filter(|other| !is_punctuation(other) && is_equal(other));
+    Some(Choice { dialect, score: best_score, rival })
 }
 
 /// Adds a note for each detected setting that is unusual or ambiguous.
@@ -252,17 +254,7 @@ fn report_dialect(
             FileNote::new(NoteKind::Dialect, message).with_options("to keep them", "comment => ''"),
         );
     }
-    if let Some(other) = rival {
-        notes.push(FileNote::tagged(
-            NoteKind::Dialect,
-            NoteTag::OtherDelimiter(other.delimiter),
-            format!(
-                "{file_name}: detected the delimiter {}, but {} also fits",
-                show_byte(dialect.delimiter),
-                show_byte(other.delimiter)
-            ),
-        ));
-    }
+    notes.extend(rival.map(|other| report_rival(dialect, other, file_name)));
 }
 
 /// Whether the sample is one name above numbers such as `1,5`, not a title above two columns.
@@ -420,8 +412,8 @@ fn single_column(
         notes.push(FileNote::new(
             NoteKind::Dialect,
             format!(
-                "{file_name}: read as one column, although a comma splits {splits} of {} sampled \
-                 lines",
+                "{file_name}: read as one column, because a comma splits only {splits} of {} \
+                 sampled lines",
                 records.len()
             ),
         ));
@@ -468,7 +460,9 @@ pub(super) fn score(
             quoted |= fields.iter().any(|field| field.quoted);
         });
     let first_width = *widths.first()?;
-    if let Some(preamble) = find_separated_preamble(dialect, body, &widths, &empties) {
+    let preamble = find_separated_preamble(dialect, body, &widths, &empties)
+        .or_else(|| find_short_table(dialect, body, &widths));
+    if let Some(preamble) = preamble {
         return Some(Score { even: 1.0, width: widths[preamble], preamble, quoted });
     }
     // A writer that quotes with `'` quotes all strings of a column. Otherwise it is an apostrophe.
@@ -540,6 +534,30 @@ fn find_separated_preamble(
     let names = read_records(dialect, body, true, start + 1).pop()?;
     let are_names = names.values.iter().all(|value| is_text_value(value));
     (names.values.len() == width && are_names).then_some(start)
+}
+
+/// The number of titles above a table that has no more records than they are, so that the width of
+/// most records is not that of the table.
+fn find_short_table(dialect: &Dialect, body: &[u8], widths: &[usize]) -> Option<usize> {
+    let width = *widths.last()?;
+    let start = widths.iter().rposition(|found| *found != width)? + 1;
+    let single_count = widths[..start].iter().filter(|found| **found == 1).count();
+    if start > PREAMBLE_RECORDS_MAX
+        || !(2..=start).contains(&(widths.len() - start))
+        || single_count * 2 <= start
+    {
+        return None;
+    }
+    let records = read_records(dialect, body, false, widths.len());
+    let (titles, table) = records.split_at_checked(start)?;
+    let names = &table.first()?.values;
+    // A list may end with lines such as `Smith, John`.
+    let is_prose = width == 2 && names.iter().any(|name| name.starts_with(' '));
+    let has_words_below_sentence = || {
+        names.iter().all(|name| name.starts_with(char::is_alphabetic))
+            && titles.iter().any(|title| is_sentence(title.cell(0)))
+    };
+    (!is_prose && (begins_with_names(table) || has_words_below_sentence())).then_some(start)
 }
 
 /// Whether a blank line follows the first `count` records.

@@ -1,4 +1,4 @@
-//! Notes on a header that is doubtful, whichever way it was decided, and unique column names.
+//! Remarks on how the first record was read where the evidence is slight, and unique column names.
 
 use std::collections::HashSet;
 
@@ -9,6 +9,7 @@ use super::header::{has_only_names, judge_years, may_be_header, may_be_value};
 use super::sample::{Record, is_text, is_text_value, values_of};
 use super::votes::Votes;
 use crate::csv::reader::shorten;
+use crate::csv::shape::COLUMN_NAMES;
 use crate::csv::shape::{Excerpt, is_mostly_typed};
 use crate::text::type_inference::Evidence;
 
@@ -20,8 +21,8 @@ pub(super) fn remark_on_first(
 ) -> FileNote {
     let line = excerpt.describe_line(first.start);
     let (message, purpose) = match is_header {
-        true => (format!("treated {line} as the header"), "if it is data"),
-        false => (format!("{line} was read as data"), "if it is the header"),
+        true => (format!("treated {line} as the header"), "to read it as data"),
+        false => (format!("{line} was read as data"), "to use it as the header"),
     };
     let note = excerpt.note(&message).with_options(purpose, format!("header => {}", !is_header));
     FileNote { tag: Some(NoteTag::Routine), ..note }
@@ -72,25 +73,26 @@ pub(super) fn report_unconfirmed_header(
     line_number: u64,
     file_name: &str,
 ) -> Option<FileNote> {
-    const USUAL_NAMES: &str = "name id key code word text line value label title item type tag \
-        category status city country email url path file description comment note message column";
     let (message, purpose) = match (&header.values[..], evidence) {
         _ if rows.is_empty() => (
             "found a header but no rows, so the column types are unknown".to_string(),
-            format!("if line {line_number} is data"),
+            format!("to read line {line_number} as data"),
         ),
         ([name], [column]) if is_text(column) => {
             let lower = name.to_lowercase();
             let stem = lower.trim_end_matches(|c: char| c == 's' || c.is_ascii_digit());
             let style = |text: &str| (text.starts_with(char::is_lowercase), text.contains('_'));
             let is_name = name.len() <= 2
-                || USUAL_NAMES.split(' ').any(|it| stem.ends_with(it) || lower.ends_with(it))
+                || COLUMN_NAMES.split(' ').any(|it| stem.ends_with(it) || lower.ends_with(it))
                 || values_of(rows, 0).all(|value| style(value) != style(name));
             if is_name {
                 return None;
             }
             let name = units::quote_literal(&shorten(name));
-            (format!("treated line {line_number} ({name}) as the header"), "if it is data".into())
+            (
+                format!("treated line {line_number} ({name}) as the header"),
+                "to read it as data".into(),
+            )
         }
         _ => return None,
     };
@@ -132,7 +134,7 @@ pub(super) fn unique_names(
     let (nameless, doubled): (Vec<_>, Vec<_>) = renamed.partition(|(_, (name, _))| name.is_empty());
     let note = |text: String| FileNote::new(NoteKind::Renamed, format!("{file_name}: {text}"));
     let hint = match nameless.len() * 2 > names.len() {
-        true => "; if the table starts after line n: skip => n",
+        true => "; to start after line n: skip => n",
         false => "",
     };
     let message = match &nameless[..] {

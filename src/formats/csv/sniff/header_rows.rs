@@ -21,6 +21,21 @@ pub(super) fn has_names_over_values(records: &[Record<'_>]) -> bool {
     }
 }
 
+/// Whether the second record has the choices of a survey: it names several columns that the first
+/// leaves unnamed, and lacks the number or date with which each row starts.
+fn has_choices(records: &[Record<'_>]) -> bool {
+    const ROWS_MAX: usize = 20;
+    let [questions, choices, below @ ..] = records else { return false };
+    let has_key = |row: &Record<'_>| row.cell(0).starts_with(|c: char| c.is_ascii_digit());
+    let name_count = || choices.filled().filter(|(_, cell)| is_name(cell)).count();
+    choices.cell(0).is_empty()
+        && !questions.cell(0).is_empty()
+        && choices.filled().filter(|(idx, _)| questions.cell(*idx).is_empty()).count() > 1
+        && name_count() * 4 >= choices.filled().count() * 3
+        && !below.is_empty()
+        && below.iter().take(ROWS_MAX).all(has_key)
+}
+
 /// The column names, if the first record has labels for groups of the names in the second.
 ///
 /// A name from the second row is used as it is, unless it is empty or occurs in several groups.
@@ -37,7 +52,7 @@ pub(super) fn merge_header_rows(records: &[Record<'_>]) -> Option<Vec<String>> {
         && (1..width).any(is_spanned)
         && !groups.is_empty()
         && groups.filled().all(|(_, cell)| is_name(cell))
-        && has_names_over_values(&records[1..])
+        && (has_names_over_values(&records[1..]) || has_choices(records))
         && (0..width).all(|idx| idx == 0 || is_named(idx) || !is_mostly_typed(below, idx));
     let has_all_names = || (0..width).all(|idx| !groups.cell(idx).is_empty());
     if !is_two_rows || is_units_row(names) && has_all_names() {
@@ -67,12 +82,15 @@ pub(super) fn merge_header_rows(records: &[Record<'_>]) -> Option<Vec<String>> {
     Some(merged.collect())
 }
 
-/// Whether the second record fills the gaps of the first with strings. Without a typed column
-/// below them, these may be names or data.
+/// Whether the second record fills the gaps of the first with strings, and lacks the key that all
+/// rows have. Without a typed column below them, these may be names or data.
 pub(super) fn may_have_two_rows(records: &[Record<'_>]) -> bool {
-    let [first, second, ..] = records else { return false };
+    let [first, second, below @ ..] = records else { return false };
     let mut gaps = (1..first.values.len()).filter(|idx| first.cell(*idx).is_empty()).peekable();
     gaps.peek().is_some()
         && gaps.all(|idx| !second.cell(idx).is_empty())
         && second.filled().all(|(_, cell)| is_name(cell))
+        && second.cell(0).is_empty()
+        && !below.is_empty()
+        && below.iter().all(|row| !row.cell(0).is_empty())
 }

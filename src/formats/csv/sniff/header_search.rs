@@ -2,7 +2,7 @@
 //! titles, details and further header rows. A sheet is searched through its outline.
 //!
 //! Invariant: the lines above the header are skipped only if they cannot be rows of the table.
-//! Otherwise they stay, and the caller reports the line that may be the header.
+//! Otherwise they stay, and the caller records a doubt if a later line stands apart from them.
 
 use std::cell::OnceCell;
 use std::ops::Range;
@@ -14,6 +14,7 @@ use super::header_rows::{has_names_over_values, is_name, merge_header_rows};
 use super::sample::Record;
 use super::votes::{Votes, has_typed_value};
 use crate::csv::dialect::CsvOptions;
+use crate::csv::shape::other_tables::has_uniform_column;
 use crate::csv::shape::{is_mostly_typed, is_typed_value, is_units_row};
 
 /// Longer preambles are not looked for.
@@ -33,6 +34,8 @@ pub(super) struct TableStart {
     pub(super) preamble_len: usize,
     /// A later line that may be the real header.
     pub(super) later_header: Option<usize>,
+    /// Whether more than its words sets that line apart from the rows above it.
+    pub(super) is_in_doubt: bool,
 }
 
 /// A line of names.
@@ -56,7 +59,8 @@ pub(super) fn find_table_start(
         .and_then(|names| count_preamble(records, names))
         .unwrap_or_else(|| count_titles(records, short_count, options));
     let later = names.filter(|it| it.idx > preamble_len && is_convincing(sample, *it));
-    TableStart { preamble_len, later_header: later.map(|names| names.idx) }
+    let is_in_doubt = later.is_some_and(|names| stands_apart(sample, preamble_len, names));
+    TableStart { preamble_len, later_header: later.map(|names| names.idx), is_in_doubt }
 }
 
 fn count_filled(row: &Record<'_>) -> usize {
@@ -161,6 +165,50 @@ fn is_convincing(records: &[Record<'_>], names: Names) -> bool {
         && !below.iter().any(recurs)
 }
 
+/// Whether a later line differs from a row that has words in place of some numbers. The table that
+/// is read begins at `start`.
+fn stands_apart(records: &[Record<'_>], start: usize, names: Names) -> bool {
+    let above = &records[start..names.idx];
+    let [row, below @ ..] = &records[names.idx..] else { return false };
+    let (Some(previous), Some(next)) = (above.last(), below.first()) else { return false };
+    let starts_anew = previous.values.len() != row.values.len()
+        || previous.is_empty()
+        || previous.end < row.start && row.end == next.start
+        || previous.cell(0).ends_with(':')
+        || above.iter().all(|other| count_filled(other) < count_filled(row));
+    let has_no_key =
+        is_mostly_typed(below, 0) || row.cell(0).is_empty() && !next.cell(0).is_empty();
+    // The values of details are both words and numbers.
+    let follows_details = || {
+        let typed_count = above.iter().filter(|other| has_typed_value(other)).count();
+        count_filled(row) == 2
+            && names.run_len >= LONG_RUN_LEN
+            && typed_count > 0
+            && above.len() - typed_count > 2
+            && below.iter().take(names.run_len).all(has_typed_value)
+    };
+    let starts_typed_keys = above.len() > 1
+        && is_mostly_typed(below, 0)
+        && above.iter().chain([row]).all(|other| !is_typed_value(other.cell(0)));
+    starts_anew || names.votes.names > 1 && has_no_key || starts_typed_keys || follows_details()
+}
+
+/// Whether the records above some names are pairs of a key and a value, as instruments write them.
+/// They may be as wide as the table, so it must be long, and have numbers or dates as its keys.
+fn has_details_above(records: &[Record<'_>], names: Names) -> bool {
+    let (above, table) = records.split_at(names.idx);
+    let is_pair = |row: &Record<'_>| count_filled(row) <= 2 && !is_typed_value(row.cell(0));
+    let is_word = |(_, cell): (usize, &str)| !cell.starts_with(|c: char| c.is_ascii_digit());
+    above.len() > 1
+        && names.run_len >= LONG_RUN_LEN
+        && names.votes.names == table[0].values.len()
+        && table[0].filled().all(is_word)
+        && !is_units_row(&table[0])
+        && above.iter().all(is_pair)
+        && above.iter().any(has_typed_value)
+        && !has_uniform_column(&above[1..])
+}
+
 /// The number of records before the first row of a header that ends with `names`. `None` if they
 /// may be data.
 fn count_preamble(records: &[Record<'_>], names: Names) -> Option<usize> {
@@ -171,7 +219,8 @@ fn count_preamble(records: &[Record<'_>], names: Names) -> Option<usize> {
     };
     let labels = names.idx.checked_sub(1).filter(|idx| starts_with_group_labels(&records[*idx..]));
     let earlier = (0..names.idx).rev().take_while(is_header_row);
-    labels.into_iter().chain([names.idx]).chain(earlier).find(is_start)
+    let start = labels.into_iter().chain([names.idx]).chain(earlier).find(is_start);
+    start.or_else(|| has_details_above(records, names).then_some(names.idx))
 }
 
 /// Whether the first record labels groups of the names in the second, and is not a title or detail.
@@ -212,7 +261,7 @@ fn is_sparse(row: &Record<'_>, table: &[Record<'_>]) -> bool {
 }
 
 /// The positions of the longest table among some records: a line of names and typed rows below it.
-pub(super) fn find_longest_table(records: &[Record<'_>]) -> Option<Range<usize>> {
+fn find_longest_table(records: &[Record<'_>]) -> Option<Range<usize>> {
     let headers = (0..records.len()).filter(|idx| Votes::count(&records[*idx..]).are_for_names());
     let count_rows = |idx: usize| records[idx + 1..].iter().take_while(|it| has_typed_value(it));
     let tables = headers.map(|idx| idx..idx + 1 + count_rows(idx).count());

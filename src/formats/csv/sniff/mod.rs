@@ -26,16 +26,18 @@ mod header_search;
 mod lines;
 mod normalize;
 mod notes;
+mod rival;
 mod row_names;
 pub(super) mod sample;
+mod skipped_total;
 pub mod template;
 pub(super) mod votes;
 
 use std::borrow::Borrow;
 
 use datafusion::arrow::datatypes::DataType;
-use swath_common::error::{Error, ErrorCode, Place, Result};
-use swath_common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
+use swath_common::error::{Error, ErrorCode, Place, Result, Suits};
+use swath_common::notes::{Doubt, Doubted, FileNote, NoteKind, NoteTag, RowsNote};
 use swath_common::units::format_counted;
 
 use self::declared::is_declared_row;
@@ -46,14 +48,17 @@ pub use self::header::may_be_value;
 use self::header::{begins_with_names, has_header, has_only_quoted_names, has_quoted_name};
 use self::header_notes::{remark_on_first, report_doubt, report_unconfirmed_header, unique_names};
 use self::header_rows::{may_have_two_rows, merge_header_rows};
-use self::header_search::{TableStart, find_longest_table, find_table_start, find_wider_rows};
+use self::header_search::{TableStart, find_table_start, find_wider_rows};
 pub(super) use self::notes::report_encoding;
 use self::notes::{report_prose, report_repeated_header, report_values, share_number_hints};
 use self::sample::{Record, gather_evidence, read_records, skip_lines, values_of, walk_records};
 pub(crate) use self::sample::{sniff_inner_sample, sniff_records};
+use self::skipped_total::observe_skipped_total;
+use self::votes::has_typed_value;
 use super::dialect::{CsvOptions, Dialect, Padding, Ragged};
 use super::reader::{quote_hint, too_wide};
 use super::shape::body::{Body, Sample};
+use super::shape::other_tables::{Stack, report_skipped_table};
 use super::shape::totals::Totals;
 use super::shape::{Excerpt, Shape};
 use super::tokenizer::Malformed;
@@ -129,7 +134,8 @@ pub(super) fn sniff_with(
         sniff_dialect(body, truncated, &directives, &mut notes, file_name);
     dialect.encoding = encoding.encoding;
     let short_count = short_count.filter(|_| options.skip_lines.is_none());
-    let (mut header, start) = read_table(&mut dialect, body, truncated, short_count, options);
+    let (mut header, start) =
+        read_table(&mut dialect, body, truncated, short_count, options, file_name);
     let skipped = skip_lines(body, dialect.skip_lines, dialect.newline);
     let excerpt = Excerpt {
         file_name,
@@ -140,10 +146,9 @@ pub(super) fn sniff_with(
     };
     if start.title_lines > 0 {
         let lines = format_counted(start.title_lines as u64, "line");
-        let (other_table, hint) = start.other_table.clone().unwrap_or_default();
-        let message = format!("skipped {lines} before the header{other_table}");
-        let note = excerpt.rows_note(RowsNote::SkippedTitle, &message);
-        notes.push(hint.into_iter().fold(note, |note, it| note.with_options("to read it", it)));
+        let message = format!("skipped {lines} before the header");
+        notes.push(excerpt.rows_note(RowsNote::SkippedTitle, &message));
+        notes.extend(start.other_table.clone());
     }
     let record_count = header.len();
     if header.is_empty() {
@@ -153,13 +158,20 @@ pub(super) fn sniff_with(
         header[0].values.insert(0, "".into());
     }
     let wider_rows = find_wider_rows(&header).filter(|_| options.header != Some(false));
-    let wider_rows = wider_rows.and_then(|idx| excerpt.line_number(header[idx].start));
+    let wider_row = wider_rows.map(|idx| &header[idx]);
+    let wider_rows = wider_row.and_then(|row| excerpt.line_number(row.start));
+    let doubted_header = start.later_header.filter(|_| start.is_in_doubt);
     // These options would hide the error that names the line.
     let hides_errors = options.lenient || options.ragged == Ragged::Reject;
-    if let Some(line) = wider_rows.filter(|_| hides_errors && start.later_header.is_none()) {
-        let note = excerpt.note("most rows are wider than the first");
-        let options = format!("skip => {}", line - 1);
-        notes.push(note.with_options(format!("if line {line} is the header"), options));
+    if let Some((row, line)) = wider_row.zip(wider_rows)
+        && hides_errors
+        && doubted_header.is_none()
+        && options.skip_lines.is_none()
+        && row.filled().count() > header[0].values.len()
+        && (!has_typed_value(row) || header[0].filled().count() == 1)
+    {
+        let doubt = doubt_header_line(line - 1, dialect.skip_lines);
+        notes.push(excerpt.doubt(row.start, "most rows are wider than the first", doubt));
     }
     let merged_names = read_header(&header, &mut dialect, options, &excerpt, &mut notes);
     let is_header_like_rows = has_only_quoted_names(&header) && !has_header(&header);
@@ -210,7 +222,7 @@ pub(super) fn sniff_with(
         names: &names,
         is_header_like_rows,
         has_comments,
-        later_header: start.later_header,
+        later_header: doubted_header,
         totals,
     };
     let later_header = start.later_header.and_then(|at| excerpt.line_number(at));
@@ -219,6 +231,21 @@ pub(super) fn sniff_with(
     shape.later_header = later_header.map(|line| line as usize - 1);
     shape.wider_rows = wider_rows.map(|line| line as usize - 1);
     let data = &rows[..];
+    let stack = Stack {
+        excerpt: &excerpt,
+        dialect: &dialect,
+        truncated,
+        header: first,
+        rows: data,
+        later_header: doubted_header,
+    };
+    if let Some(note) = stack.report(options) {
+        // The options for each table are a better hint than the header of one.
+        if doubted_header.is_some() {
+            notes.retain(|other| other.tag != Some(NoteTag::OtherRange));
+        }
+        notes.push(note);
+    }
     let mut evidence = gather_evidence(data, names.len(), options);
     if let Some((line_number, list)) = &directives.fields_line {
         shape.field_list = Some(list.clone());
@@ -250,7 +277,10 @@ pub(super) fn sniff_with(
         && evidence.iter().all(|column| column.decide().data_type == DataType::Utf8View)
     {
         let note = excerpt.note(&format!("treated `{}` as the header", header.values.join(", ")));
-        notes.push(note.with_options("if it is data", "header => false"));
+        notes.push(note.with_options("to read it as data", "header => false"));
+    }
+    if !truncated {
+        observe_skipped_total(&mut evidence, data, &dialect, excerpt.text);
     }
     share_number_hints(&mut evidence, dialect.delimiter, &mut notes);
     if options.delimiter.is_none() && dialect.delimiter == Some(b',') && width == 2 {
@@ -268,8 +298,14 @@ pub(super) fn sniff_with(
         // Above numbers, another note already reports the repeated name.
         && evidence.iter().all(|column| column.words_among_others().is_empty())
     {
-        report_repeated_header(header, data, &names, file_name, &mut notes);
+        report_repeated_header(header, data, file_name, &mut notes);
     }
+    // A file whose lines or delimiter are in doubt is no template for its siblings.
+    let is_open = |note: &FileNote| {
+        note.doubt.is_some()
+            && matches!(note.tag, Some(NoteTag::OtherRange | NoteTag::OtherDelimiter(_)))
+    };
+    let heading = heading.filter(|_| !notes.iter().any(is_open));
     Ok(Sniffed {
         dialect,
         names,
@@ -290,10 +326,12 @@ pub(super) fn sniff_with(
 struct Preamble {
     /// The number of lines that the header search has skipped.
     title_lines: usize,
-    /// What their note adds if they may hold a table of their own, and the options that read it.
-    other_table: Option<(String, Option<String>)>,
+    /// The doubt if they hold a table of their own.
+    other_table: Option<FileNote>,
     /// The offset, from the first record on, of a later line that may be the real header.
     later_header: Option<usize>,
+    /// See [`TableStart::is_in_doubt`].
+    is_in_doubt: bool,
 }
 
 /// Reads the records from the start of the table on, and makes the dialect skip the lines before
@@ -304,44 +342,35 @@ fn read_table<'a>(
     truncated: bool,
     short_count: Option<usize>,
     options: &CsvOptions,
+    file_name: &str,
 ) -> (Vec<Record<'a>>, Preamble) {
     let text = &body[skip_lines(body, dialect.skip_lines, dialect.newline)..];
     let records = read_records(dialect, text, truncated, usize::MAX);
     let Some(short_count) = short_count else { return (records, Preamble::default()) };
-    let TableStart { preamble_len, later_header } =
+    let TableStart { preamble_len, later_header, is_in_doubt } =
         find_table_start(&records, short_count, options);
     let end = records[..preamble_len].last().map_or(0, |record| record.end);
     let title_lines = memchr::memchr_iter(dialect.newline, &text[..end]).count();
     let first_line = Some(dialect.skip_lines as u64 + 1);
-    let excerpt = Excerpt { file_name: "", text, newline: dialect.newline, offset: 0, first_line };
+    let excerpt = Excerpt { file_name, text, newline: dialect.newline, offset: 0, first_line };
     // The outline of a sheet quotes all strings, and other tables in it have their own note.
-    let other_table = describe_skipped_table(&records[..preamble_len], &excerpt, truncated)
+    let other_table = report_skipped_table(&records[..preamble_len], &excerpt, end, truncated)
         .filter(|_| !options.quotes_all_strings);
     let later_header = later_header.map(|it| records[it].start - end);
-    let preamble = Preamble { title_lines, other_table, later_header };
+    let preamble = Preamble { title_lines, other_table, later_header, is_in_doubt };
     dialect.skip_lines += title_lines;
     let records =
         if end == 0 { records } else { read_records(dialect, &text[end..], truncated, usize::MAX) };
     (records, preamble)
 }
 
-/// Names the lines of a table among the skipped records, and says how to read it. A summary above
-/// the main table has the same form, so this cannot be an error.
-fn describe_skipped_table(
-    skipped: &[Record<'_>],
-    excerpt: &Excerpt<'_>,
-    truncated: bool,
-) -> Option<(String, Option<String>)> {
-    let table = &skipped[find_longest_table(skipped)?];
-    let (start, end) = (table.first()?.start, table.last()?.end);
-    let (first, last) = (excerpt.line_number(start)?, excerpt.line_number(end)? - 1);
-    let finding = format!("; lines {first} to {last} may be another table");
-    let options =
-        format!("skip => {}, skip_footer => {}", first - 1, excerpt.count_lines_from(end));
-    Some(match truncated {
-        true => (finding + "; to read it: copy them to a file of their own", None),
-        false => (finding, Some(options)),
-    })
+/// The doubt whether the table starts after `later_count` lines, or after `current_count`.
+fn doubt_header_line(later_count: u64, current_count: usize) -> Doubt {
+    let purpose = format!("if the table starts in line {}", later_count + 1);
+    let current = current_count.to_string();
+    Doubt::new(Doubted::Contents)
+        .with_options(purpose, &[("skip", &later_count.to_string())], Suits::OneFile)
+        .with_options("to keep the current header", &[("skip", &current)], Suits::OneFile)
 }
 
 /// The width of the header. Without one, a short first row does not decide it.
@@ -400,11 +429,10 @@ fn read_header(
         notes.extend(report_doubt(records, dialect.header, excerpt));
     }
     if is_open && dialect.header && may_have_two_rows(records) {
-        let line = excerpt.describe_line(records[1].start);
-        let note =
-            excerpt.note(&format!("{line} may be a second header row, but was read as data"));
-        let count = excerpt.line_number(records[1].start).unwrap_or(1) - 1;
-        notes.push(note.with_options("to use it as the header", format!("skip => {count}")));
+        let start = records[1].start;
+        let message = format!("{} may be a second header row", excerpt.describe_line(start));
+        let count = excerpt.line_number(start).unwrap_or(1) - 1;
+        notes.push(excerpt.doubt(start, &message, doubt_header_line(count, dialect.skip_lines)));
     }
     None
 }

@@ -61,7 +61,7 @@ pub(super) fn report_prose(
             format!("{file_name}: `{line}` was split at the comma"),
         );
         notes.push(
-            note.with_options("if each line is one value", "delim => '\\t', header => false"),
+            note.with_options("to read each line as one value", "delim => '\\t', header => false"),
         );
     }
 }
@@ -118,11 +118,10 @@ fn report_offset<'a>(
 pub(super) fn report_repeated_header(
     header: &Record<'_>,
     data: &[Record<'_>],
-    names: &[String],
     file_name: &str,
     notes: &mut Vec<FileNote>,
 ) {
-    let is_again = |record: &&Record<'_>| {
+    let is_again = |record: &Record<'_>| {
         let pairs = record.values.iter().zip(&header.values);
         // Concatenated files keep their byte order marks.
         record.values.len() == header.values.len()
@@ -130,19 +129,13 @@ pub(super) fn report_repeated_header(
                 .into_iter()
                 .all(|(value, name)| value.trim_start_matches(units::BOM) == &**name)
     };
-    if let Some(again) = data.iter().find(is_again) {
-        let (name, value) = (&names[0], &header.values[0]);
-        let condition = match again.values[0] == *value {
-            true => format!("<> {}", units::quote_literal(value)),
-            false => format!("NOT LIKE {}", units::quote_literal(&format!("%{value}"))),
-        };
-        let message = format!("{file_name}: a repeated header was read as a data row");
-        let note = FileNote::new(NoteKind::Dialect, message);
-        notes.push(note.with_filter("to exclude it", format!("\"{name}\" {condition}")));
+    if data.iter().any(is_again) {
+        let message = format!("{file_name}: a row has the same values as the header");
+        notes.push(FileNote::new(NoteKind::Dialect, message));
     }
 }
 
-/// A note for months such as `Jan 2024`, which are not dates and so sort alphabetically.
+/// A note for months such as `Jan 2024`, which are not read as dates.
 fn report_months(all: &AllValues<'_>, first: &str, name: &str) -> Option<FileNote> {
     let fits = |value: &str, format: &str| {
         parse_fields(value, format).is_some_and(|parts| parts.year() > Some(999))
@@ -151,8 +144,8 @@ fn report_months(all: &AllValues<'_>, first: &str, name: &str) -> Option<FileNot
     let format = formats.into_iter().find(|format| all(&|value| fits(value, format)))?;
     let example = units::quote_literal(first);
     let message = format!(
-        "`{name}` has months without a day, such as {example}, and is read as VARCHAR, which sorts \
-         alphabetically; to convert them: strptime(\"{name}\", '{format}')"
+        "`{name}` has months without a day, such as {example}, and is read as VARCHAR; to \
+         convert them: strptime(\"{name}\", '{format}')"
     );
     Some(FileNote::tagged(NoteKind::DateOrder, NoteTag::ReadAsString, message).about([name]))
 }

@@ -25,7 +25,7 @@ use super::notes::{report_encoding, report_values, share_number_hints};
 use super::sample::read_records;
 use super::{Sniffed, detect_encoding};
 use crate::compression::Compression;
-use crate::csv::dialect::{CsvOptions, Dialect, Padding};
+use crate::csv::dialect::{CsvOptions, Dialect, Padding, TotalRows};
 use crate::csv::shape::body::Sample;
 use crate::csv::shape::screen::has_only_data;
 use crate::csv::shape::{Excerpt, Shape, trim_line_ending};
@@ -157,6 +157,7 @@ impl Template {
         let is_plain = grid.is_regular
             && if truncated { self.is_of_long_file } else { start + grid.end() == text.len() }
             && options.skip_footer.is_none()
+            && (!truncated || options.totals != Some(TotalRows::Skip))
             && has_only_data(&grid, &dialect, truncated);
         let mut shape = self.shape.for_sibling(truncated);
         if !is_plain {

@@ -12,6 +12,7 @@ const BOUND_SHEET: u16 = 0x0085;
 const MUL_RK: u16 = 0x00BD;
 const XF: u16 = 0x00E0;
 const NUMBER: u16 = 0x0203;
+const INDEX: u16 = 0x020B;
 const RK: u16 = 0x027E;
 const FORMAT: u16 = 0x041E;
 const BOF: u16 = 0x0809;
@@ -39,6 +40,8 @@ pub(in crate::excel) fn read(file: &[u8], sheet_idx: usize) -> Option<Metadata> 
 fn read_cells(sheet: &[u8], styles: &[NumberFormat]) -> Option<Metadata> {
     let (mut metadata, mut has_results) = (Metadata::default(), false);
     for (kind, data) in substream(sheet) {
+        // Excel computes every formula, and writes this record. xlwt does neither.
+        has_results |= kind == INDEX;
         // The style is at offset 4, and a run of numbers has another one every 6 bytes.
         let cell_count = match kind {
             NUMBER | RK | FORMULA => 1,

@@ -17,13 +17,12 @@ impl Evidence {
 
 #[cfg(feature = "excel")]
 impl Evidence {
-    /// Observes a numeric cell. If it `is_padded`, it has leading zeros as a string.
-    pub(crate) fn observe_typed_number(&mut self, text: &str, is_padded: bool) {
+    /// Observes a numeric cell.
+    pub(crate) fn observe_typed_number(&mut self, text: &str) {
         if !self.numbers.observe_typed(text.as_bytes()) {
             return self.force_text();
         }
         self.value_count += 1;
-        self.has_padded_numbers |= is_padded;
         self.spellings.get_or_insert_default().observe(text, false);
     }
 

@@ -188,6 +188,18 @@ impl DateEvidence {
         options.filter(|options| !options.is_empty()).collect()
     }
 
+    /// How many values are dates in some reading.
+    pub(super) fn total_count(&self) -> u64 {
+        self.count + self.typed_count
+    }
+
+    /// Whether all values are like `1.2.10`.
+    pub(super) fn may_be_versions(&self) -> bool {
+        self.separator() == Some('.')
+            && !self.has_time
+            && self.numeric_examples[0].len() < "01.02.24".len()
+    }
+
     /// How many values fit an order.
     pub(super) fn count_in(&self, order: DateOrder) -> u64 {
         self.order_counts[order as usize]

@@ -70,6 +70,11 @@ impl SeenNotation {
         self.has(INFERRED)
     }
 
+    /// Whether some value, of this column or of another, could only have a decimal point.
+    pub fn shows_decimal_point(self) -> bool {
+        self.has(flag_for(PROVEN, b'.') | flag_for(HINTED, b'.'))
+    }
+
     fn has(self, flags: u32) -> bool {
         self.flags & flags != 0
     }

@@ -17,7 +17,7 @@ impl Evidence {
         self.numbers.example()
     }
 
-    /// Whether the periods that were read as decimal points could be thousands separators.
+    /// Whether the periods that were read as decimal points may as well be thousands separators.
     pub fn may_have_thousands_periods(&self) -> bool {
         self.numbers.may_have_thousands_periods()
     }

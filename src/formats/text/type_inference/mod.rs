@@ -19,10 +19,13 @@ mod dates;
 mod earlier;
 mod explain;
 mod fractions;
+mod lookalikes;
 mod numbers;
 mod spellings;
+mod string_order;
 #[cfg(test)]
 mod tests;
+mod total;
 mod widening;
 
 use std::collections::BTreeSet;
@@ -36,12 +39,14 @@ use swath_common::values::parse::{Conversion, DateOrder, Features, Notation, Spe
 pub(crate) use self::column::ColumnObserver;
 use self::dates::{DateEvidence, DateReading};
 pub use self::earlier::{NotationConflict, SeenNotation};
+use self::lookalikes::Lookalikes;
 pub use self::numbers::Ambiguity;
 pub(crate) use self::numbers::NumberHints;
 use self::numbers::{NumberEvidence, NumberReading, Tally};
 pub(crate) use self::spellings::Quoting;
 use self::spellings::SpellingEvidence;
 pub use self::spellings::SpellingRisk;
+pub use self::string_order::{Ordering, Remedy, StringOrder};
 pub(crate) use self::widening::wider_type;
 use crate::csv::decode::ColumnSpec;
 use crate::file_notation::ShownNotation;
@@ -69,8 +74,6 @@ pub struct Evidence {
     time_count: u64,
     /// Spreadsheet cells that are durations.
     duration_count: u64,
-    /// Some numeric cells are shown with leading zeros.
-    has_padded_numbers: bool,
     true_count: u64,
     false_count: u64,
     has_boolean_letters: bool,
@@ -82,6 +85,7 @@ pub struct Evidence {
     has_quoted_values: bool,
     numbers: Box<NumberEvidence>,
     dates: Box<DateEvidence>,
+    lookalikes: Box<Lookalikes>,
     /// Set if the values come from a file with quotes.
     spellings: Option<Box<SpellingEvidence>>,
     /// The first value such as `="007"`.
@@ -171,7 +175,7 @@ impl Evidence {
             true => self.force_text(),
             false => self.observe(text, notation),
         }
-        if self.text_formula.is_none() && text.starts_with("=\"") && text.ends_with('"') {
+        if self.text_formula.is_none() && parse::strip_text_formula(text.as_bytes()).is_some() {
             self.text_formula = Some(text.to_string());
         }
         if self.value_count > count_before {
@@ -276,6 +280,7 @@ impl Evidence {
         if !has_formats && !notation.has_number_formatting() && parse::starts_with_plain_word(text)
         {
             self.string_count += 1;
+            self.lookalikes.observe(text);
             return self.observe_word(text);
         }
         let trimmed = text.trim_matches(' ');
@@ -285,6 +290,9 @@ impl Evidence {
         if !is_number && !is_date {
             let is_typed = self.observe_boolean(trimmed) || self.observe_time(trimmed);
             self.string_count += u64::from(!is_typed);
+            if !is_typed {
+                self.lookalikes.observe(text);
+            }
             self.observe_word(text);
         }
     }
@@ -299,6 +307,7 @@ impl Evidence {
         if self.is_mostly_strings()
             || !(self.dates.observe(text, notation) || self.observe_time(text))
         {
+            self.lookalikes.observe(text);
             return self.force_text();
         }
         self.value_count += 1;
@@ -365,7 +374,6 @@ impl Evidence {
         self.quoted_number_count += other.quoted_number_count;
         self.time_count += other.time_count;
         self.duration_count += other.duration_count;
-        self.has_padded_numbers |= other.has_padded_numbers;
         self.true_count += other.true_count;
         self.false_count += other.false_count;
         self.has_boolean_letters |= other.has_boolean_letters;
@@ -374,6 +382,7 @@ impl Evidence {
         self.has_quoted_values |= other.has_quoted_values;
         self.numbers.merge(&other.numbers);
         self.dates.merge(&other.dates);
+        self.lookalikes.merge(&other.lookalikes);
         match (&mut self.spellings, &other.spellings) {
             (Some(own), Some(more)) => own.merge(more),
             (own @ None, more) => own.clone_from(more),
@@ -427,8 +436,8 @@ impl Evidence {
     /// The narrowest type that holds all values without changing one.
     pub fn decide(&self) -> Decision {
         let mut decision = self.decide_for_all().unwrap_or(Decision::plain(DataType::Utf8View));
-        decision.is_converted |= (self.has_unusual_null_words || self.has_padded_numbers)
-            && decision.data_type != DataType::Utf8View;
+        decision.is_converted |=
+            self.has_unusual_null_words && decision.data_type != DataType::Utf8View;
         decision
     }
 

@@ -175,6 +175,10 @@ pub(super) struct NumberEvidence {
     point_count: u64,
     /// Values such as `1.234`, which are integers if the decimal separator is a comma.
     three_decimals: Tally,
+    /// Some of those end with a zero, which the shortest form of a fraction does not have.
+    has_padded_decimals: bool,
+    /// Some text other than `0` has no fraction, unlike in a format with three decimals.
+    has_bare_integers: bool,
     /// How many other values are numbers with one of the decimal separators.
     formatted_count: u64,
     /// Those values, read with a decimal point.
@@ -186,7 +190,7 @@ pub(super) struct NumberEvidence {
     /// The first units in sort order.
     units: Vec<String>,
     /// The lengths of the integer parts, as a set of bits.
-    magnitudes: u32,
+    pub(super) magnitudes: u32,
     pub(super) hints: NumberHints,
     /// The first value that is not plain.
     formatted_example: Option<String>,
@@ -297,10 +301,12 @@ impl NumberEvidence {
             && matches!(unsigned, [b'1'..=b'9', ..])
         {
             self.three_decimals.merge(&tally);
+            self.has_padded_decimals |= text.ends_with(b"0");
             self.three_decimals_example
                 .get_or_insert_with(|| String::from_utf8_lossy(text).into_owned());
         } else {
             self.point_count += u64::from(has_point);
+            self.has_bare_integers |= !tally.has_non_integer && !unsigned.starts_with(b"0");
             self.plain.merge(&tally);
         }
     }
@@ -334,6 +340,8 @@ impl NumberEvidence {
         self.plain.merge(&other.plain);
         self.point_count += other.point_count;
         self.three_decimals.merge(&other.three_decimals);
+        self.has_padded_decimals |= other.has_padded_decimals;
+        self.has_bare_integers |= other.has_bare_integers;
         self.formatted_count += other.formatted_count;
         self.with_point.merge(&other.with_point);
         self.with_comma.merge(&other.with_comma);
@@ -353,14 +361,22 @@ impl NumberEvidence {
         self.formatted_example.as_deref().or(self.three_decimals_example.as_deref())
     }
 
-    /// Whether every period could be a thousands separator, in a file where that is common.
-    pub(super) fn may_have_thousands_periods(&self) -> bool {
-        self.hints.semicolon_delimited
-            && !self.hints.decimal_point
+    /// Whether every period could be a thousands separator.
+    pub(super) fn allows_thousands_periods(&self) -> bool {
+        !self.hints.decimal_point
             && self.given_decimal.is_none()
             && self.three_decimals.count > 0
-            && self.point_count == 0
+            && self.formatted_count == 0
+            && !self.plain.has_non_integer
             && self.plain.integer_digits_max <= 3
+    }
+
+    /// Whether that is as likely as a decimal point. A writer of fractions gives all of them three
+    /// decimals or drops their last zeros, so it does not write `14.250` beside `950`.
+    pub(super) fn may_have_thousands_periods(&self) -> bool {
+        self.allows_thousands_periods()
+            && (self.hints.semicolon_delimited
+                || self.has_padded_decimals && self.has_bare_integers)
     }
 
     /// What this column, which has `value_count` values, says about the others in its file.
@@ -508,6 +524,21 @@ impl NumberEvidence {
 
     pub(super) fn has_plain_numbers(&self) -> bool {
         self.formatted_count < self.count()
+    }
+
+    /// Whether each value is a [`parse::SignedNumber`] with the value that it has here.
+    pub(super) fn are_signed_numbers(&self) -> bool {
+        let marks = Features::GROUPS | Features::PARENTHESES | Features::TRAILING_MINUS;
+        self.with_point.count == self.formatted_count
+            && !self.with_point.features.has_any(marks)
+            && !self.is_given_decimal_comma()
+            && self.units.iter().all(|unit| unit == "%")
+    }
+
+    /// Whether the integer parts of all values have one length, with either decimal separator.
+    pub(super) fn has_one_width(&self) -> bool {
+        let longest = self.with_point.magnitude() | self.with_comma.magnitude();
+        self.magnitudes.is_power_of_two() || !self.has_plain_numbers() && self.magnitudes == longest
     }
 
     /// How many values are numbers in some reading.

@@ -113,6 +113,7 @@ swath_frame_quantile: BOOLEAN BIGINT DOUBLE DECIMAL TIMESTAMP VARCHAR
 const ROW_WISE_WITH_DISTINCT: &str = "
 any_value: BOOLEAN BIGINT DOUBLE DECIMAL TIMESTAMP VARCHAR
 approx_distinct: BOOLEAN
+approx_median: DOUBLE
 approx_percentile_cont: DOUBLE
 avg: TIMESTAMP
 corr: DOUBLE

@@ -35,7 +35,10 @@ impl ChangedTable<'_> {
             }
         }
         let (names, values): (Vec<_>, Vec<_>) = whole.into_iter().unzip();
-        let values = self.definition.find_assigned(&names)?.into_iter().zip(values).collect();
+        let values = Vec::from_iter(self.definition.find_assigned(&names)?.into_iter().zip(values));
+        for (column, _) in values.iter().filter(|(_, value)| value.is_some()) {
+            self.definition.check_takes_values(*column)?;
+        }
         Ok(ResolvedClause { rows, condition: clause.condition.clone(), action, values })
     }
 

@@ -23,7 +23,7 @@ use crate::binder::identifiers::name_parts;
 use crate::binder::{Binder, Result};
 use crate::locations::sources::is_location_table;
 use crate::parser::written_headers;
-use crate::statement::change::{Action, Insert, InsertColumns, Rows};
+use crate::statement::change::{Action, Insert, InsertColumns, Rows, is_default};
 use crate::statement::on_conflict::{ConflictKey, OnConflict, Resolution};
 use crate::types::assignment::check_width;
 
@@ -65,6 +65,11 @@ impl Binder<'_> {
                 }
             }
         };
+        for (position, column) in assigned.iter().enumerate() {
+            if !has_only_defaults(insert, position) {
+                table.check_takes_values(*column)?;
+            }
+        }
         query.targets.iter_mut().zip(&assigned).for_each(|(it, column)| *it = Some(*column));
         bound.queries.push(query);
         // The table of a program implements OR REPLACE itself.
@@ -151,6 +156,13 @@ impl ChangedTable<'_> {
         }
         Ok(keys.into_iter().map(|key| key.columns.clone()).collect())
     }
+}
+
+/// Whether the source is a VALUES list with DEFAULT at this position of every row.
+fn has_only_defaults(insert: &Insert, position: usize) -> bool {
+    insert.values().is_some_and(|values| {
+        values.rows.iter().all(|row| row.content.get(position).is_some_and(is_default))
+    })
 }
 
 /// Whether names are those of the columns of some files, in another order. Partition keys come last

@@ -104,7 +104,10 @@ impl DiffQuery<'_> {
         for position in shown {
             let name = unique_name(&self.pairs[position].name, &mut taken);
             items.push(build::item(field(&column_name(position)), build::name(name)));
-            keys.push(field(&column_name(position)));
+            // The cast keeps strings that may be numbers or dates from stopping the statement.
+            let key = field(&column_name(position));
+            let is_string = self.pairs[position].types.iter().any(DataType::is_string);
+            keys.push(if is_string { varchar(key) } else { key });
         }
         items.extend(DETAILS.map(|name| SelectItem::UnnamedExpr(field(name))));
         keys.push(field(CELL));

@@ -17,6 +17,7 @@ use swath_common::units::HIDDEN;
 use super::call::CallClauses;
 use super::enums::in_enum_order;
 use super::json::read_variants;
+use super::number_strings::remove_key;
 use crate::ast::inspect::arguments;
 use crate::binder::plans::{
     contains, find_parts, is_aggregate, is_subquery, is_window, to_local_references,
@@ -53,6 +54,10 @@ impl Binder<'_> {
             if call.within_group.is_empty() { clauses.order_by } else { &call.within_group },
             scope,
         )?;
+        // Here the sort keys must be arguments too.
+        if clauses.is_distinct || function.supports_within_group_clause() {
+            order.iter_mut().for_each(|key| remove_key(&mut key.expr));
+        }
         // The first argument of an ordered-set aggregate is its sort key.
         match (&mut order[..], function.supports_within_group_clause()) {
             ([], _) => {}

@@ -37,7 +37,7 @@ impl Binder<'_> {
             return Err(wrong_argument_type(name, "scalar arguments", &nested).into());
         }
         if name == "nvl" && args.len() == 2 {
-            // Unlike `coalesce`, it accepts a label beside numbers.
+            // Unlike `coalesce`, it accepts a label beside dates or booleans.
             self.unify(&mut args, Context::Branches, "`nvl`", scope)?;
             function = self.state.udf("coalesce")?;
         } else if name == "make_array" {

@@ -1,5 +1,5 @@
 //! The order of ENUM and VARIANT values. They are strings, so whatever orders them gets their sort
-//! keys instead.
+//! keys instead. The same places use the keys of [`number_strings`].
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::{Expr, cast, lit};
@@ -10,19 +10,24 @@ use swath_functions::errors::wrong_argument_type;
 use swath_functions::json::arguments::wrong_arguments;
 use swath_functions::json::variant;
 use swath_functions::registry::{Property, has_property};
+use swath_functions::string::number_key;
 use swath_functions::window::general::GeneralWindow;
 
 use super::call::positional_arguments;
+use super::number_strings;
 use crate::binder::scope::Scope;
 use crate::binder::{Binder, Result};
 use crate::types::implicit_casts::{is_null_literal, string_literal};
 use crate::types::logical::{LogicalType, LogicalTypeExt};
 
 /// A value that sorts as this one should.
-pub(in crate::binder) fn sortable(value: Expr, scope: &Scope<'_>) -> Expr {
+pub(in crate::binder) fn sortable(mut value: Expr, scope: &Scope<'_>) -> Expr {
     match scope.logical_type_of(&value) {
         Some(logical_type) => to_key(&logical_type, value),
-        None => value,
+        None => {
+            number_strings::use_keys(std::slice::from_mut(&mut value), scope);
+            value
+        }
     }
 }
 
@@ -31,7 +36,7 @@ fn to_key(ordered: &LogicalType, value: Expr) -> Expr {
 }
 
 /// The operands of an inequality. Unless all are of one ENUM or literals, they compare as strings.
-pub(super) fn comparable<const N: usize>(operands: [Expr; N], scope: &Scope<'_>) -> [Expr; N] {
+pub(super) fn comparable<const N: usize>(mut operands: [Expr; N], scope: &Scope<'_>) -> [Expr; N] {
     let typed = operands.iter().filter(|operand| string_literal(operand).is_none());
     let common = LogicalType::common(
         typed.map(|operand| Some(scope.logical_type_of(operand)?.innermost().clone())),
@@ -40,7 +45,10 @@ pub(super) fn comparable<const N: usize>(operands: [Expr; N], scope: &Scope<'_>)
         Some(enum_type) => {
             operands.map(|operand| enum_type.convert_enums(EnumConversion::ToKey, operand))
         }
-        None => operands,
+        None => {
+            number_strings::use_keys(&mut operands, scope);
+            operands
+        }
     }
 }
 
@@ -79,12 +87,22 @@ pub(super) fn in_enum_order(
     if !is_general_window && !orders.iter().any(|it| has_property(name, *it)) {
         return finish(call);
     }
+    if !is_general_window
+        && has_property(name, Property::ComparesArguments)
+        && number_strings::use_keys_and_text(args, scope)
+    {
+        return Ok(number_key::call(number_key::TO_TEXT, finish(call)?));
+    }
 
     for arg in args.iter_mut().filter(|arg| !is_null_literal(arg)) {
         match (has_property(name, Property::UnifiesArguments), &result) {
             (true, Some(common)) => *arg = to_key(common, std::mem::take(arg)),
             (true, None) => {}
-            (false, _) => *arg = sortable(std::mem::take(arg), scope),
+            (false, _) => {
+                if let Some(logical_type) = scope.logical_type_of(arg) {
+                    *arg = to_key(&logical_type, std::mem::take(arg));
+                }
+            }
         }
     }
     let call = finish(call)?;

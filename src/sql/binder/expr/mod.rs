@@ -14,6 +14,7 @@ pub mod inferred_types;
 mod json;
 mod lambda;
 mod names;
+mod number_strings;
 mod numbered_columns;
 mod operators;
 mod overloads;
@@ -44,7 +45,7 @@ pub(super) use self::names::{AliasUses, Resolved, column_not_found, volatile_ali
 pub(super) use self::subquery::check_one_column;
 use super::scope::{Input, Outer, Scope};
 use super::{Binder, Interrupt, Result, recurse};
-use crate::types::explicit_casts::explicit_cast;
+use crate::types::explicit_casts::{check_no_time_from_number, explicit_cast};
 use crate::types::json_conversion::SqlType;
 use crate::types::logical::{LogicalType, LogicalTypeExt};
 use crate::types::postgres_literals::{holds_strings, names_bytea, with_dimensions};
@@ -248,6 +249,7 @@ impl Binder<'_> {
             return Ok(bytea_call(value, &target, is_try)?);
         }
         if let Some(logical) = logical {
+            check_no_time_from_number(&scope.type_of(&value).unwrap_or(DataType::Null), &target)?;
             let strings = if is_try { try_cast(value, target) } else { cast(value, target) };
             return Ok(logical.cast(strings, is_try, self.state)?);
         }

@@ -332,8 +332,7 @@ impl Binder<'_> {
             }
             other => other,
         };
-        let modes = Modes::new(operands.iter().map(|it| (&it.value, &it.data_type)), context);
-        self.prints_numbers.set(self.prints_numbers.get() || modes.prints_numbers);
+        let modes = Modes::new(operands.iter().map(|it| &it.data_type), context);
         let mut others = operands.iter_mut().filter(|operand| operand.data_type != common);
         others.try_for_each(|operand| self.cast_operand(operand, &common, modes, rows))
     }
@@ -522,6 +521,9 @@ fn find_common_type(
             Some(text) if !typed.is_null() && !common.is_string() => {
                 match literal_type(text, decoded(&typed), context) {
                     Some(next_type) => merge(common, &next_type)?,
+                    None if decoded(&typed).is_numeric() => {
+                        return Err([typed, DataType::Utf8View]);
+                    }
                     None => return Ok(DataType::Utf8View),
                 }
             }
@@ -556,8 +558,12 @@ fn mismatch_error(
     };
     let error = Error::sql(message).with_code(ErrorCode::DatatypeMismatch);
     let columns = operands.iter().filter_map(|operand| operand.value.try_as_col());
-    let hint = number_as_time_hint(types.each_ref());
-    columns
-        .fold(error, |error, column| error.subject(&column.name))
-        .hint(hint.unwrap_or("cast the values to one type, such as x::VARCHAR"))
+    let has = |is_wanted: fn(&DataType) -> bool| types.iter().map(decoded).any(is_wanted);
+    let hint = if has(DataType::is_numeric) && has(DataType::is_string) {
+        "cast the strings to numbers, as in s::DOUBLE, or the numbers to strings, as in n::VARCHAR"
+    } else {
+        number_as_time_hint(types.each_ref())
+            .unwrap_or("cast the values to one type, such as x::VARCHAR")
+    };
+    columns.fold(error, |error, column| error.subject(&column.name)).hint(hint)
 }

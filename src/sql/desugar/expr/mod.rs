@@ -127,7 +127,6 @@ fn rewrite_call(function: &Function, functions: Functions<'_>) -> Option<Expr> {
         "list_transform" | "array_transform" | "array_filter" => {
             nested::rewrite_indexed_lambda(function)
         }
-        "regr_count" => workarounds::count_distinct_pairs(function),
         "lag" | "lead" => workarounds::shift_without_offset(function)
             .or_else(|| window::rewrite_computed_default(function))
             .or_else(|| workarounds::ignore_nulls_as_lag(function)),

@@ -65,21 +65,6 @@ pub(super) fn shift_without_offset(function: &Function) -> Option<Expr> {
     Some(Expr::Function(Function { over: Some(function.over.clone()?), ..call }))
 }
 
-/// `regr_count(DISTINCT y, x)` as a count of distinct pairs. DataFusion ignores the DISTINCT.
-pub(super) fn count_distinct_pairs(function: &Function) -> Option<Expr> {
-    let FunctionArguments::List(list) = &function.args else { return None };
-    let [y, x] = positional_args(function)?[..] else { return None };
-    if list.duplicate_treatment != Some(DuplicateTreatment::Distinct) {
-        return None;
-    }
-    let is_complete = build::conjunction([y, x].map(|value| build::is_not_null(value.clone())));
-    let pair = build::case([(is_complete, build::call("struct", [y.clone(), x.clone()]))], None);
-    let mut list = list.clone();
-    list.args = vec![build::argument(pair)];
-    let (name, args) = (build::object_name("count"), FunctionArguments::List(list));
-    Some(Expr::Function(Function { name, args, ..function.clone() }))
-}
-
 /// `lag` or `lead` with an offset and IGNORE NULLS, as a `lag` that only looks backward.
 ///
 /// DataFusion (55) stops at a NULL when it looks forward.

@@ -284,7 +284,7 @@ pub(super) fn check_column(column: &ColumnDef) -> Result<()> {
         | ColumnOption::Srid(_) => {
             Some(unsupported(&format!("the column option {option}"), "remove it"))
         }
-        // Enforced, or reported by a note when the table is created.
+        // Enforced, or refused when the table is created.
         ColumnOption::Check(_)
         | ColumnOption::Default(_)
         | ColumnOption::ForeignKey(_)
