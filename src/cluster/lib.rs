@@ -1,9 +1,9 @@
 //! Distributed execution on Apache Ballista, extended with our scans, functions, notes and errors.
 //!
 //! ```text
-//! client     physical plan -> distribute -> codec -> job on the scheduler -> rows
+//! client     physical plan -> distribute -> seal -> codec -> job on the scheduler -> rows
 //! scheduler  Ballista (stages, tasks, retries) and our actions (executor list, progress)
-//! executor   reopens the scans -> dynamic filters -> our operators -> Ballista's shuffle writer
+//! executor   unseal -> reopens the scans -> dynamic filters -> our operators -> Ballista's shuffle writer
 //! ```
 //!
 //! The client session lists files, merges their schemas, plans and commits, as it does locally.
@@ -68,7 +68,7 @@ pub fn configure(options: &mut ConfigOptions) {
     optimizer.enable_topk_dynamic_filter_pushdown = false;
     optimizer.enable_join_dynamic_filter_pushdown = false;
     optimizer.enable_aggregate_dynamic_filter_pushdown = false;
-    // Ballista removes round-robin repartitions from the plan.
+    // Only a hash exchange can end a stage.
     optimizer.enable_round_robin_repartition = false;
     optimizer.prefer_existing_sort = false;
 }
@@ -77,10 +77,11 @@ pub fn configure(options: &mut ConfigOptions) {
 fn job_options(options: &ConfigOptions, plan: &Arc<dyn ExecutionPlan>) -> ConfigOptions {
     let mut options = options.clone();
     configure(&mut options);
-    // Ballista plans each stage again, and repartitions an input that has fewer partitions than
-    // this inside the stage. A task would then write partitions that belong to other tasks.
+    // The operators of a task size their buffers by this.
     options.execution.target_partitions = min_hash_partitions(plan)
         .unwrap_or_else(|| max_partitions(plan).min(TARGET_PARTITIONS_MAX));
+    // Ballista would otherwise interleave the branches of a union.
+    options.optimizer.prefer_existing_union = true;
     // A scan has a single partition if its order is needed.
     options.optimizer.repartition_file_scans = false;
     // The partitions of the result are fetched in order, so each must keep its own files.

@@ -12,15 +12,16 @@ pub fn with_divisor<T>(divisor: u32, planning: impl FnOnce() -> T) -> T {
 
 /// A number of rows, bytes or joins.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Threshold(u32);
+pub struct Threshold(u32);
 
 impl Threshold {
-    pub(crate) const fn new(size: u32) -> Self {
+    /// One that has this value unless it is lowered.
+    pub const fn new(size: u32) -> Self {
         Threshold(size)
     }
 
     /// Its value for the statement that is being planned.
-    pub(crate) fn get(self) -> f64 {
+    pub fn get(self) -> f64 {
         f64::from(self.0.div_ceil(DIVISOR.try_with(|divisor| *divisor).unwrap_or(1)))
     }
 }

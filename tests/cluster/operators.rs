@@ -123,6 +123,53 @@ fn a_broadcast_join_shuffles_neither_input() {
 }
 
 #[test]
+fn limits_and_orders_hold_around_broadcast_and_shuffled_joins() {
+    let fixture = Fixture::new();
+    for divisor in [1, 1 << 27] {
+        fixture.cluster.query(&format!("SET swath.threshold_divisor = {divisor}")).expect("set");
+        assert_eq!(fixture.explain("STAGES", JOIN).contains("broadcast"), divisor == 1);
+        for sql in some_of([
+            "SELECT count(*) FROM 'DIR/a' JOIN (FROM 'DIR/a' WHERE g > 2 LIMIT 25) USING (k)",
+            "SELECT count(*) FROM 'DIR/a' WHERE k NOT IN (SELECT k FROM 'DIR/a' WHERE g > 2 LIMIT 25)",
+            "SELECT count(*) FROM 'DIR/a' x, (FROM 'DIR/a' WHERE g > 2 LIMIT 9) y WHERE x.k - y.k = 0",
+            "SELECT k, n FROM 'DIR/a' JOIN 'DIR/b.parquet' USING (g) ORDER BY k",
+            "SELECT k FROM (FROM 'DIR/a' ORDER BY k DESC LIMIT 999) JOIN 'DIR/b.parquet' USING (g) ORDER BY k DESC LIMIT 3",
+        ]) {
+            fixture.check(sql);
+        }
+    }
+}
+
+#[test]
+fn an_input_that_turns_out_small_is_broadcast() {
+    let fixture = Fixture::new();
+    // An input must have less than 8 kB.
+    fixture.cluster.query("SET swath.threshold_divisor = 16384").expect("a setting");
+    for (condition, is_broadcast) in [("k % 1000 = 1", true), ("k % 1000 <> 1", false)] {
+        let few = format!("(SELECT k, g AS h FROM 'DIR/a' WHERE {condition})");
+        for sql in some_of([
+            format!("SELECT count(s), sum(h) FROM {few} JOIN 'DIR/a' USING (k)"),
+            format!("SELECT count(s), sum(h) FROM 'DIR/a' LEFT JOIN {few} USING (k)"),
+            format!(
+                "SELECT k, max(s), sum(h) FROM 'DIR/a' JOIN {few} USING (k) GROUP BY k ORDER BY k"
+            ),
+        ]) {
+            fixture.check(&sql);
+            assert!(!fixture.explain("STAGES", &sql).contains("broadcast"), "{sql}");
+            let stages = fixture.explain("ANALYZE", &sql);
+            assert_eq!(stages.contains("broadcast"), is_broadcast, "{stages}");
+        }
+    }
+}
+
+#[test]
+fn a_long_chain_of_joins_runs_on_executors() {
+    let joins =
+        (1..20).map(|idx| format!(" JOIN 'DIR/b.parquet' b{idx} ON b{idx}.g = k + {idx} * 2"));
+    Fixture::new().check(&format!("SELECT count(*) FROM 'DIR/a'{}", String::from_iter(joins)));
+}
+
+#[test]
 fn a_stage_does_not_rely_on_the_join_keys_of_an_earlier_one() {
     let fixture = Fixture::new();
     for setting in ["threshold", "threshold_rows"] {
@@ -240,7 +287,7 @@ fn few_keys_filter_the_other_input_before_its_shuffle() {
     let fixture = Fixture::new();
     let copy = "COPY (SELECT nullif(i * 700, 1400) AS k, i % 5 AS p FROM range(60) t(i)) TO 'DIR/c.parquet'";
     fixture.local.query(&fixture.in_dir(copy)).expect("written");
-    let is_filtered = |sql: &str| fixture.explain("STAGES", sql).contains("exchange: broadcast");
+    let is_filtered = |sql: &str| fixture.explain("STAGES", sql).matches("Hash join").count() > 1;
     for kind in ["LEFT", "SEMI", "ANTI"] {
         let join = |rows: &str, condition: &str| {
             format!("SELECT count(*), sum(c.k) FROM {rows} c {kind} JOIN 'DIR/a' a ON {condition}")

@@ -11,14 +11,16 @@
 | `shapes` | Templates for rules and edge cases that the grammar rarely reaches; it collects those of `*_shapes` |
 | `shorthands` | Templates for each shorthand of the grammar and its long form |
 | `invariants` | Templates for rows with ties, and what must hold however those are broken |
+| `compositions` | Limits, orders, windows and DISTINCT below and above joins and set operations |
 | `samples` | A small table of awkward values of every type |
 | `registry`, `signatures` | The functions that swath lists, the operators, and what their parameters take |
 | `calls` | Typed expression trees over `samples` |
 | `equivalents`, `exclusions` | DuckDB macros for functions that only swath has; what is not compared, and why |
 | `cases` | Query number n of a seed, with its settings and DuckDB's result |
 | `settings`, `runner` | The ways to run swath, and its processes |
-| `comparison`, `values`, `coverage` | Whether a result is right; which rules and operators ran |
+| `comparison`, `sort_keys`, `values` | Whether a result is right, and in the right order |
+| `coverage`, `distribution` | Which rules and operators ran; which joins a cluster shuffled or broadcast |
 
-Every generated query has exactly one right result. Outside `invariants`, whatever depends on the order of rows
-gets an order in which only equal rows tie, and sums of doubles are exact.
+Every generated query has exactly one right set of rows. Outside `invariants` and the counts of `compositions`, whatever
+depends on the order of rows gets an order in which only equal rows tie, and sums of doubles are exact.
 """

@@ -15,8 +15,8 @@ from collections.abc import Sequence
 
 import duckdb
 
-from . import registry, settings, shorthands
-from .cases import Case, function_of, is_invariant, make_case, shorthand_of
+from . import distribution, registry, settings, shorthands
+from .cases import Case, function_of, is_invariant, make_case, make_cluster_case, shorthand_of
 from .coverage import Coverage
 from .runner import Runner
 from .workspace import Workspace
@@ -52,6 +52,13 @@ def check_cases(only: str | None, duck: duckdb.DuckDBPyConnection, runner: Runne
     return problems, errors
 
 
+def measure_sample(runner: Runner, cases: list[Case]) -> None:
+    for setting in settings.CLUSTER:
+        own = [case for case in cases if setting in case.settings]
+        if own:
+            runner.measure_stages(setting, own[:: distribution.SAMPLE_EVERY])
+
+
 def check_batch(
     arguments: argparse.Namespace, workspace: Workspace, functions: list[registry.Function], runner: Runner, numbers: Sequence[int]
 ) -> list[int]:
@@ -62,8 +69,13 @@ def check_batch(
     failed = []
     with workspace.connect() as duck:
         for attempt in range(OVERLOAD_ATTEMPTS_MAX + 1):
-            cases = [make_case(workspace, duck, functions, number, attempt) for number in numbers]
+            if arguments.cluster:
+                cases = [make_cluster_case(workspace, duck, number) for number in numbers]
+            else:
+                cases = [make_case(workspace, duck, functions, number, attempt) for number in numbers]
             problems, errors = check_cases(arguments.setting, duck, runner, cases)
+            if arguments.cluster:
+                measure_sample(runner, [case for case in cases if case.number not in errors])
             numbers = []
             for case in cases:
                 if case.number not in problems:
@@ -73,7 +85,8 @@ def check_batch(
                     if arguments.overloads:
                         print(f"-- no such overload: {problems[case.number][0]}\n{case.query.sql};", flush=True)
                     continue
-                again = f"to repeat: --seed {arguments.seed} --first {case.number} --queries 1 --no-coverage"
+                mode = "--cluster" if arguments.cluster else "--no-coverage"
+                again = f"to repeat: --seed {arguments.seed} --first {case.number} --queries 1 {mode}"
                 comments = "".join(f"-- {line}\n" for line in [*problems[case.number], again])
                 script = "-- its long form\n".join(form.script() for form in case.forms())
                 print(f"-- query {case.number}\n{script}{comments}", flush=True)
@@ -107,6 +120,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--queries", type=int, metavar="COUNT", help=f"how many queries to run (default: {DEFAULT_QUERIES})")
     add("--first", type=int, default=0, metavar="NUMBER", help="the number of the first query")
     add("--setting", choices=settings.BY_NAME, help="run every query under this setting alone")
+    add("--cluster", action="store_true", help="run mostly joins, half under each cluster setting, and count shuffles; implies --no-coverage")
     add("--invariants", action="store_true", help="run only queries that check an invariant; implies --no-coverage")
     add("--no-coverage", action="store_true", help="do not check which rules, operators, functions and shorthands ran")
     add("--overloads", action="store_true", help="print the calls that DuckDB binds and swath does not")
@@ -114,6 +128,8 @@ def parse_arguments() -> argparse.Namespace:
     add("--jobs", type=int, default=2, metavar="COUNT", help="batches that run at once (default: %(default)s)")
     add("--port", type=int, default=0, help="listen on this port and the next, instead of on free ones")
     arguments = parser.parse_args()
+    if arguments.cluster and (arguments.setting or arguments.invariants):
+        parser.error("--cluster cannot be combined with --setting or --invariants")
     if arguments.seed is None:
         arguments.seed = DEFAULT_SEED if arguments.queries is None else random.randrange(10**9)
     if arguments.queries is None:
@@ -132,14 +148,16 @@ def main() -> int:
         directory = (arguments.keep or pathlib.Path(scratch)).resolve()
         directory.mkdir(exist_ok=not arguments.keep)
         workspace = Workspace(directory, arguments.seed)
-        functions = registry.load(arguments.program.resolve(), workspace)
-        coverage = None if arguments.no_coverage or arguments.invariants else Coverage()
+        functions = [] if arguments.cluster else registry.load(arguments.program.resolve(), workspace)
+        coverage = None if arguments.no_coverage or arguments.invariants or arguments.cluster else Coverage()
         with (
             Runner(arguments.program.resolve(), workspace, coverage, arguments.port) as runner,
             concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool,
         ):
             failed = sorted(set().union(*pool.map(lambda it: check_batch(arguments, workspace, functions, runner, it), batches)))
     print_times(runner.times)
+    if arguments.cluster:
+        print(runner.distribution.summary())
     missing = coverage.missing() if coverage else []
     if coverage:
         print(coverage.summary())

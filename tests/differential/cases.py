@@ -10,7 +10,7 @@ from collections.abc import Sequence
 import duckdb
 import pyarrow
 
-from . import exclusions, invariants, queries, settings, shapes, shorthands, tables
+from . import compositions, exclusions, invariants, queries, settings, shapes, shorthands, tables
 from .calls import Builder
 from .comparison import difference
 from .model import LARGE, SMALL, TINY, Draw, Relation, Shape, oracle_sql
@@ -31,6 +31,11 @@ SHORTHAND_EVERY = 6
 SHORTHAND_SIZES = (SMALL, TINY, TINY)
 # Another sixth checks an invariant.
 INVARIANT_EVERY = 6
+# Every twelfth is a composition of joins with limits and orders. It also runs on a cluster.
+COMPOSITION_EVERY = 12
+COMPOSITION_SIZES = (SMALL, TINY, TINY, TINY)
+# The share of compositions in a run that uses only the cluster.
+CLUSTER_COMPOSITION_SHARE = 0.75
 REJECTIONS = (
     duckdb.BinderException,
     duckdb.DataError,
@@ -77,8 +82,8 @@ class Case:
         problem = difference(duck, self.query, decoded, found)
         return problem and f"compared with the long form: {problem}"
 
-    def script(self) -> str:
-        return f"SET TimeZone = '{self.time_zone}';\n{self.query.sql};\n"
+    def script(self, prefix: str = "") -> str:
+        return f"SET TimeZone = '{self.time_zone}';\n{prefix}{self.query.sql};\n"
 
 
 def function_of(functions: Sequence[Function], number: int) -> Function | None:
@@ -103,6 +108,10 @@ def is_invariant(number: int) -> bool:
     return number % ROUND >= CALLS_PER_ROUND and turn_of(number) % INVARIANT_EVERY == INVARIANT_EVERY - 1
 
 
+def is_composition(number: int) -> bool:
+    return number % ROUND >= CALLS_PER_ROUND and turn_of(number) % COMPOSITION_EVERY == 4
+
+
 def make_case(workspace: Workspace, duck: duckdb.DuckDBPyConnection, functions: Sequence[Function], number: int, attempt: int = 0) -> Case:
     if function := function_of(functions, number):
         return make_call(workspace, duck, functions, function, number, attempt)
@@ -110,7 +119,39 @@ def make_case(workspace: Workspace, duck: duckdb.DuckDBPyConnection, functions: 
         return make_shorthand(workspace, duck, number, shorthands.PAIRS[name])
     if is_invariant(number):
         return make_invariant(workspace, duck, number)
+    if is_composition(number):
+        return make_composition(workspace, duck, number)
     return make_query(workspace, duck, number, turn_of(number))
+
+
+def make_cluster_case(workspace: Workspace, duck: duckdb.DuckDBPyConnection, number: int) -> Case:
+    """A case of `--cluster`, which runs once. The cluster settings take turns.
+
+    It is a composition, or any other query that calls no function, reads no large table and needs no file order.
+    """
+    rng = random.Random(f"{workspace.seed} cluster {number}")
+    setting = settings.CLUSTER[number % len(settings.CLUSTER)]
+    if rng.random() < CLUSTER_COMPOSITION_SHARE:
+        return dataclasses.replace(make_composition(workspace, duck, number), settings=[setting])
+    while True:
+        case = make_case(workspace, duck, [], rng.randrange(10**9) * ROUND + rng.randrange(CALLS_PER_ROUND, ROUND))
+        is_large = any(tables.BY_NAME[name][1] == LARGE for name in tables.named_in(case.query.sql))
+        if case.expected is not None and setting.allows(case.needs_file_order) and not is_large:
+            return dataclasses.replace(case, number=number, settings=[setting], long_form=None)
+
+
+def make_composition(workspace: Workspace, duck: duckdb.DuckDBPyConnection, number: int) -> Case:
+    """The query is replaced if DuckDB rejects it, or if it has no rows or too many."""
+    rng = random.Random(f"{workspace.seed} composition {number}")
+    duck.execute("SET SESSION TimeZone = 'UTC'")
+    chosen = [rng.choice(settings.LOCAL), settings.BY_NAME["cluster-low-thresholds"]]
+    for _ in range(ATTEMPTS_MAX):
+        draw = Draw(rng, rng.choice(COMPOSITION_SIZES))
+        query = compositions.statement(draw)
+        expected = run_oracle(workspace, duck, query)
+        if not isinstance(expected, duckdb.Error) and 0 < expected.num_rows <= queries.rows_max(draw):
+            return Case(number, query, "UTC", False, chosen, expected)
+    raise RuntimeError(f"DuckDB has no result for query {number}: {query.sql}")
 
 
 def make_call(

@@ -5,6 +5,7 @@ import pyarrow
 import pyarrow.types
 
 from .model import Relation
+from .sort_keys import sorted_columns
 
 SHOWN_LEN_MAX = 400
 
@@ -30,6 +31,7 @@ def difference(duck: duckdb.DuckDBPyConnection, query: Relation, expected: pyarr
     """How two results differ, or None."""
     if expected.num_columns != found.num_columns:
         return f"{found.num_columns} columns, expected {expected.num_columns}"
+    labels = expected.column_names
     names = [f"c{number}" for number in range(expected.num_columns)]
     inexact = [name for name, column in zip(names, query.columns) if column.kind == "inexact"]
     expected, found = expected.rename_columns(names), found.rename_columns(names)
@@ -51,9 +53,13 @@ def difference(duck: duckdb.DuckDBPyConnection, query: Relation, expected: pyarr
     duck.register("found", found)
     if expected.num_rows != found.num_rows:
         return f"{found.num_rows} rows, expected {expected.num_rows}{surplus_rows(duck)}"
-    if not query.is_ordered and has_same_hashes(duck, names):
-        return None
-    return first_wrong_row(duck, names, inexact, query.is_ordered)
+    if query.is_ordered:
+        return first_wrong_row(duck, names, inexact, is_ordered=True)
+    if not has_same_hashes(duck, names) and (problem := first_wrong_row(duck, names, inexact, is_ordered=False)):
+        return problem
+    keys = [names[it] for it in sorted_columns(duck, query.sql, labels)]
+    problem = first_wrong_row(duck, keys, inexact, is_ordered=True) if keys else None
+    return problem and f"the rows are in the wrong order: {problem}"
 
 
 def convert(values: pyarrow.ChunkedArray, kind: pyarrow.DataType) -> pyarrow.ChunkedArray:

@@ -15,6 +15,7 @@ import pyarrow
 from . import object_store
 from .cases import Case
 from .coverage import Coverage
+from .distribution import Distribution
 from .settings import Setting
 from .workspace import Workspace
 
@@ -33,6 +34,7 @@ class Runner(contextlib.ExitStack):
         self._cluster: str | None = None
         # The time of each run of a query, with its number and setting.
         self.times: list[tuple[float, int, str]] = []
+        self.distribution = Distribution()
         directory = workspace.directory
         # Nothing is inherited, so that no statement finds the caches, catalog or credentials of the user.
         self._environment = {
@@ -58,8 +60,16 @@ class Runner(contextlib.ExitStack):
         done = subprocess.run(command, env=self._environment, capture_output=True, text=True, check=False)
         return done.returncode == 1 and json.loads(done.stderr.splitlines()[-1])["error_code"] != "internal_error"
 
-    def _run_process(self, setting: Setting, cases: list[Case]) -> list[pyarrow.Table | str]:
-        queries = "".join(case.script() for case in cases)
+    def measure_stages(self, setting: Setting, cases: list[Case]) -> None:
+        """Runs the cases again on the cluster, and adds their joins to `distribution`."""
+        queries = "".join(case.script("EXPLAIN (ANALYZE, FORMAT json) ") for case in cases)
+        done, _ = self._run_script(setting, queries)
+        if done.returncode:
+            print(f"-- under {setting.name}, EXPLAIN ANALYZE failed: {done.stderr.decode(errors='replace').splitlines()[-1:]}", flush=True)
+        self.distribution.add_graphs(setting, done.stdout.decode())
+
+    def _run_script(self, setting: Setting, queries: str) -> tuple[subprocess.CompletedProcess[bytes], int]:
+        """Returns the finished process, and how many statements came before the queries."""
         setup = [*setting.statements, *self._workspace.views(queries, setting)]
         setup += ["SET swath.trace = on"] if self._coverage else []
         script = self._workspace.directory / f"{next(self._scripts)}-{setting.name}.sql"
@@ -67,7 +77,10 @@ class Runner(contextlib.ExitStack):
         command = [str(self._program), "--notes", "json", "--format", "arrow", "--timeout", TIMEOUT, "-f", script.name]
         command += setting.flags.split() + (["--cluster", self._cluster_address()] if setting.is_on_cluster else [])
         done = subprocess.run(command, cwd=self._workspace.directory, env=self._environment, capture_output=True, check=False)
+        return done, len(setup)
 
+    def _run_process(self, setting: Setting, cases: list[Case]) -> list[pyarrow.Table | str]:
+        done, setup_count = self._run_script(setting, "".join(case.script() for case in cases))
         reports, errors = [], []
         for line in done.stderr.decode(errors="replace").splitlines():
             report = json.loads(line) if line.startswith("{") else {"error": line}
@@ -76,14 +89,16 @@ class Runner(contextlib.ExitStack):
             else:
                 reports.append(report)
         # Each statement that succeeds has a report, and each case has two statements.
-        count = max(len(reports) - len(setup), 0) // 2
+        count = max(len(reports) - setup_count, 0) // 2
         streams = pyarrow.BufferReader(done.stdout)
         answers = [pyarrow.ipc.open_stream(streams).read_all() for _ in range(count)]
         if count < len(cases) or done.returncode:
             answers[len(cases) - 1 :] = []
             answers.append(f"exit code {done.returncode}: {' '.join(errors)}")
-        timed = zip(reports[len(setup) + 1 :: 2], cases)
-        self.times += [(report["seconds"], case.number, setting.name) for report, case in timed]
+        for report, case in zip(reports[setup_count + 1 :: 2], cases):
+            self.times.append((report["seconds"], case.number, setting.name))
+            if setting.is_on_cluster:
+                self.distribution.add_report(setting, report)
         if self._coverage:
             for report in reports:
                 self._coverage.add(report)

@@ -39,6 +39,19 @@ LOW_THRESHOLDS = (
     "SET datafusion.optimizer.repartition_file_min_size = 0",
     "SET datafusion.execution.batch_size = 200",
 )
+# The limit for broadcasts is 128 MiB divided by this divisor, or about 50 rows of a few columns. The tiny and the
+# small tables each have some on either side of it. DataFusion's thresholds also choose broadcasts.
+CLUSTER_LOW_THRESHOLDS = (
+    "SET swath.threshold_divisor = 131072",
+    "SET datafusion.optimizer.hash_join_single_partition_threshold = 1024",
+    "SET datafusion.optimizer.hash_join_single_partition_threshold_rows = 32",
+    "SET swath.single_task_bytes = 0",
+)
+CLUSTER = [
+    Setting("cluster", 1, "--threads 2 --no-cache", is_on_cluster=True, has_file_order=False),
+    # A large table would have hundreds of tasks, so this is never chosen at random.
+    Setting("cluster-low-thresholds", 0, "--threads 2 --no-cache", CLUSTER_LOW_THRESHOLDS, is_on_cluster=True, has_file_order=False),
+]
 # Every query runs under one of these, which use our own operators on local Parquet files,
 LOCAL = [
     Setting("threads-1", 2, "--threads 1 --no-cache"),
@@ -59,6 +72,6 @@ SPECIAL = [
     Setting("delta", 3, "--threads 2", format="delta", has_file_order=False),
     Setting("reuse", 2, "--threads 2 --reuse", passes=2),
     Setting("store", 2, "--threads 2", is_in_store=True),
-    Setting("cluster", 1, "--threads 2 --no-cache", is_on_cluster=True, has_file_order=False),
+    *CLUSTER,
 ]
 BY_NAME = {setting.name: setting for setting in LOCAL + SPECIAL}

@@ -9,7 +9,7 @@ The shapes take turns, so that even a short run has each of them. In a template:
     $frame(5)             a random RANGE frame with this offset
     $first(20)            a LIMIT that takes the first rows of the files
 
-The result is compared without regard to order, and must be exact. A table name is never an alias.
+The result must be exact. Its order is compared as far as it has the sort keys. A table name is never an alias.
 """
 
 import dataclasses

@@ -15,6 +15,13 @@ pub(crate) use self::column_type::ColumnType;
 pub(crate) use self::setting::Setting;
 use crate::planning::readable::find_fault;
 
+/// A join is shuffled unless one of its inputs has only a few rows.
+const LOW_THRESHOLDS: [&str; 3] = [
+    "SET swath.threshold_divisor = 1000000",
+    "SET datafusion.optimizer.hash_join_single_partition_threshold = 128",
+    "SET datafusion.optimizer.hash_join_single_partition_threshold_rows = 4",
+];
+
 struct Database {
     session: Session,
     setting: Setting,
@@ -28,7 +35,7 @@ impl Database {
             Setting::ManyTasks => builder.threads(16),
             Setting::PlainPlans => builder.plain_plans(true),
             Setting::SmallBatches => builder.batch_rows(7).threads(3),
-            Setting::Cluster => {
+            Setting::Cluster | Setting::ClusterLowThresholds => {
                 crate::cluster::statements::on_cluster(builder).expect("an address")
             }
             Setting::Store => crate::stores::objects::with_store(builder),
@@ -38,6 +45,11 @@ impl Database {
         let session = builder.build().expect("an engine").session();
         if setting == Setting::Frugal {
             session.query("SET swath.frugal = on").expect("a setting");
+        }
+        if setting == Setting::ClusterLowThresholds {
+            for sql in LOW_THRESHOLDS {
+                session.query(sql).expect("a setting");
+            }
         }
         Database { session, setting }
     }
@@ -205,6 +217,12 @@ fn small_batches() {
 #[ignore = "repeats SQL tests: `.ci/run sql-settings` runs it"]
 fn on_a_cluster() {
     check(Setting::Cluster);
+}
+
+#[test]
+#[ignore = "repeats SQL tests: `.ci/run sql-settings` runs it"]
+fn on_a_cluster_with_low_thresholds() {
+    check(Setting::ClusterLowThresholds);
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! The settings under which the SQL tests must give the same results, and the files of each.
 //!
 //! Every file runs with the defaults, and under one more setting. A hash of its path chooses that,
-//! so a new file does not move the others. Those that read files also run on a cluster.
+//! so a new file does not move the others. Those that read files also run on a cluster with
+//! low thresholds.
 
 use std::path::{Path, PathBuf};
 
@@ -17,6 +18,8 @@ pub(crate) enum Setting {
     PlainPlans,
     SmallBatches,
     Cluster,
+    /// Small files get the shuffled joins of large ones. All tests that read files run under it.
+    ClusterLowThresholds,
     /// The files of statements lie in an object store.
     Store,
     /// Operators spill, and plans are those for little memory.
@@ -47,7 +50,7 @@ impl Setting {
     pub(super) fn labels(self) -> &'static [&'static str] {
         match self {
             Setting::PlainPlans => &["plain_plans"],
-            Setting::Cluster => &["a_cluster"],
+            Setting::Cluster | Setting::ClusterLowThresholds => &["a_cluster"],
             Setting::PostgresProtocol => &["postgres_protocol", "a_server"],
             Setting::FlightProtocol => &["flight_protocol", "a_server"],
             _ => &[],
@@ -64,16 +67,14 @@ impl Setting {
                 assert!(!files.is_empty(), "no path of a SQL test contains `{part}`");
                 files.retain(|file| self.affects(file));
             }
-            Err(_) if !REPETITIONS.contains(&self) => {}
-            Err(_) => files.retain(|file| {
-                self == assigned(file) || self == Setting::Cluster && reads_files(file)
-            }),
+            Err(_) if !REPETITIONS.contains(&self) => files.retain(|file| self.affects(file)),
+            Err(_) => files.retain(|file| self == assigned(file)),
         }
         files
     }
 
     fn affects(self, file: &Path) -> bool {
-        self != Setting::Store || reads_files(file)
+        !matches!(self, Setting::Store | Setting::ClusterLowThresholds) || reads_files(file)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Job lifecycle: submitting a plan to Ballista, collecting its result, and canceling it.
 //!
-//! Scalar subqueries run first, as jobs of their own. A job that is dropped before it has finished
-//! is canceled on the scheduler.
+//! Scalar subqueries and the inputs of joins that must be measured run first, as jobs of their own.
+//! A job that is dropped before it has finished is canceled on the scheduler.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use ballista_core::serde::protobuf::execute_query_params::Query;
 use ballista_core::serde::protobuf::execute_query_result::Result as Submitted;
 use ballista_core::serde::protobuf::{
-    CancelJobParams, ExecuteQueryParams, KeyValuePair, PartitionLocation, RemoveSessionParams,
+    CancelJobParams, ExecuteQueryParams, KeyValuePair, PartitionLocation, PartitionStats,
+    RemoveSessionParams,
 };
 use ballista_core::version::insert_version_header;
 use datafusion::arrow::array::RecordBatch;
@@ -20,6 +21,7 @@ use datafusion::execution::TaskContext;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use futures::{Stream, StreamExt, TryStreamExt};
+use prost::Message;
 use swath_common::error::{Error, Result};
 use swath_common::notes::{Notes, Record};
 use swath_exec::progress::RemoteProgress;
@@ -32,6 +34,8 @@ use super::fetch::{JobData, Rows, fetch_in_order, fetch_merged};
 use crate::codec;
 use crate::network::flight_actions::{ActionRequest, ActionResponse, JobSummary};
 use crate::planning::distribute::{self, Subqueries};
+use crate::planning::measured_join::{MeasuredInput, UncertainInput};
+use crate::planning::seal::seal;
 use crate::scan_codec;
 
 type Plan = Arc<dyn ExecutionPlan>;
@@ -56,12 +60,26 @@ pub struct JobClient {
 pub(crate) struct JobOutput {
     /// In the order of their partitions.
     pub(crate) locations: Vec<PartitionLocation>,
-    /// The stages of its scalar subqueries, and then its own.
+    /// The stages of the jobs that it has needed, and then its own.
     pub(crate) measured: Vec<Measured>,
+    /// For each scalar subquery and then for the plan itself, the inputs that were measured.
+    pub(crate) measured_inputs: Vec<Vec<MeasuredInput>>,
     pub(crate) has_retries: bool,
     /// A final merge that is left to the client, as it fetches the rows.
     merge: Option<Plan>,
     data: JobData,
+}
+
+impl JobOutput {
+    /// Its locations, as a [`crate::work::Work::Read`] takes them.
+    pub(crate) fn encode_locations(&self) -> Vec<Vec<u8>> {
+        self.locations.iter().map(Message::encode_to_vec).collect()
+    }
+
+    fn sum(&self, select: fn(&PartitionStats) -> i64) -> usize {
+        let statistics = self.locations.iter().filter_map(|it| it.partition_stats.as_ref());
+        statistics.map(|it| usize::try_from(select(it)).unwrap_or(0)).sum()
+    }
 }
 
 impl JobClient {
@@ -76,19 +94,50 @@ impl JobClient {
         self.cluster.check_files(&files).await?;
         self.progress.set_total(files.len() as u64, files.iter().map(|file| file.len).sum());
         let plan = self.add_quote_states(plan).await?;
-        let (settings, mut measured) =
-            (crate::job_settings(self.context.session_config(), &plan), Vec::new());
+        let settings = crate::job_settings(self.context.session_config(), &plan);
+        let mut measured = Vec::new();
+        let mut measured_inputs = Vec::new();
         for Subqueries { links, results } in distribute::subqueries(&plan) {
             results.clear();
             for link in links {
-                let mut output = self.run_job(&link.plan, &settings, true).await?;
+                let mut output = self.run_with_measured_joins(&link.plan, &settings, true).await?;
                 measured.append(&mut output.measured);
+                measured_inputs.append(&mut output.measured_inputs);
                 results
                     .set(link.index, scalar_value(self.take_rows(output)?, &link.plan).await?)?;
             }
         }
-        let mut output = self.run_job(&plan, &settings, for_client).await?;
+        let mut output = self.run_with_measured_joins(&plan, &settings, for_client).await?;
         output.measured.splice(..0, measured);
+        output.measured_inputs.splice(..0, measured_inputs);
+        Ok(output)
+    }
+
+    /// Runs a plan whose scalar subqueries have their values.
+    async fn run_with_measured_joins(
+        &self,
+        plan: &Plan,
+        settings: &[KeyValuePair],
+        for_client: bool,
+    ) -> Result<JobOutput> {
+        let mut plan = distribute::remove_subqueries(plan)?;
+        let mut results = Vec::new();
+        let mut inputs = Vec::new();
+        while let Some(input) = UncertainInput::find(&plan) {
+            let result = self.run_job(&input.job(&plan), settings, false).await?;
+            let row_count = result.sum(|it| it.num_rows);
+            let len_bytes = result.sum(|it| it.num_bytes);
+            let input = input.measure(&plan, row_count, len_bytes, self.threshold_divisor);
+            plan = input.replan(&plan, inputs.len(), &result.encode_locations())?;
+            results.push(result);
+            inputs.push(input);
+        }
+        let mut output = self.run_job(&plan, settings, for_client).await?;
+        output.measured_inputs.push(inputs);
+        for result in results.into_iter().rev() {
+            output.measured.splice(..0, result.measured);
+            result.data.delete().await;
+        }
         Ok(output)
     }
 
@@ -98,7 +147,6 @@ impl JobClient {
         settings: &[KeyValuePair],
         for_client: bool,
     ) -> Result<JobOutput> {
-        let plan = distribute::skip_subqueries(plan);
         let merge = plan.downcast_ref::<SortPreservingMergeExec>().filter(|_| for_client);
         let remote_plan = merge.map_or(plan, SortPreservingMergeExec::input);
         let job = self.cluster.submit(remote_plan, settings.to_vec()).await?;
@@ -145,7 +193,7 @@ impl Cluster {
         plan: &Arc<dyn ExecutionPlan>,
         settings: Vec<KeyValuePair>,
     ) -> Result<Job> {
-        let bytes = codec::encode_plan(plan, &self.inner.codec)?;
+        let bytes = codec::encode_plan(&seal(plan)?, &self.inner.codec)?;
         let session = self.new_session_id();
         let params = ExecuteQueryParams {
             session_id: session.clone(),
@@ -219,7 +267,8 @@ impl Job {
         let session = self.session.clone();
         drop(tokio::spawn(remove_session(self.cluster.clone(), session)));
         let (measured, has_retries) = (summary.stages, summary.has_retries);
-        Ok(JobOutput { locations, measured, has_retries, merge: None, data })
+        let measured_inputs = Vec::new();
+        Ok(JobOutput { locations, measured, measured_inputs, has_retries, merge: None, data })
     }
 
     /// Fetches the summary of the finished job, and fails if its shuffles were inconsistent.

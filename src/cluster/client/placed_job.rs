@@ -8,7 +8,6 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use futures::future::{BoxFuture, try_join_all};
 use futures::{FutureExt, TryStreamExt};
 use parking_lot::Mutex;
-use prost::Message;
 use swath_common::error::{Error, Result};
 use swath_common::traverse::Traverse;
 use swath_exec::stage_graph::Measured;
@@ -21,6 +20,7 @@ use super::verify;
 use super::{JobClient, JobOutput};
 use crate::codec::packing;
 use crate::planning::distribute::Distributed;
+use crate::planning::measured_join::MeasuredInput;
 use crate::work::{Work, WorkExec, messages};
 
 type Plan = Arc<dyn ExecutionPlan>;
@@ -42,6 +42,8 @@ pub(crate) struct PlacedJob {
     pub(crate) consumer: Consumer,
     /// The metrics of its stages, once it has run.
     pub(crate) measured: Mutex<Vec<Measured>>,
+    /// Its [`JobOutput::measured_inputs`], once it has run.
+    pub(crate) measured_inputs: Mutex<Vec<Vec<MeasuredInput>>>,
     /// The jobs of the earlier shared subplans, by position.
     earlier: Vec<Option<Arc<PlacedJob>>>,
     /// For `--verify-local`, the plan as it would run locally, and the share of it to compare.
@@ -63,6 +65,7 @@ impl PlacedJob {
             plan,
             consumer,
             measured: Mutex::default(),
+            measured_inputs: Mutex::default(),
             earlier,
             original,
             kept: OnceCell::new(),
@@ -83,7 +86,6 @@ impl PlacedJob {
         stage: &mut StagingArea,
     ) -> Result<Vec<TaskReport>> {
         let output = self.run(Some(Work::Write(packing::pack(spec)?.into()))).await?;
-        // Ballista may have given the last stage other partitions than it was planned with.
         let task_count = output.measured.last().map(|stage| stage.task_done_count);
         let has_retries = output.has_retries;
         let reports: Vec<Vec<u8>> = messages(self.client.take_rows(output)?).try_collect().await?;
@@ -112,6 +114,7 @@ impl PlacedJob {
         }
         let output = self.client.run(plan, self.consumer == Consumer::Client).await?;
         self.measured.lock().clone_from(&output.measured);
+        self.measured_inputs.lock().clone_from(&output.measured_inputs);
         Ok(output)
     }
 
@@ -132,7 +135,7 @@ impl PlacedJob {
             let (Some(output), Some(reader)) = (output, node.downcast_ref::<WorkExec>()) else {
                 return Ok(Transformed::no(node));
             };
-            let locations = Vec::from_iter(output.locations.iter().map(Message::encode_to_vec));
+            let locations = output.encode_locations();
             let count = node.output_partitioning().partition_count();
             WorkExec::on_messages(reader.work.clone(), &locations, count).map(Transformed::yes)
         });

@@ -20,13 +20,15 @@ use datafusion::physical_expr::expressions::Literal;
 use datafusion::physical_expr::scalar_subquery::ScalarSubqueryExpr;
 use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::proto::ExecutionPlanEncodeCtx;
 use datafusion_proto::physical_plan::from_proto::parse_physical_expr_with_converter;
 use datafusion_proto::physical_plan::to_proto::serialize_physical_expr_with_converter;
 use datafusion_proto::physical_plan::{
     AsExecutionPlan, PhysicalExtensionCodec, PhysicalPlanDecodeContext, PhysicalPlanNodeExt,
     PhysicalProtoConverterExtension,
 };
-use datafusion_proto::protobuf::{PhysicalExprNode, PhysicalPlanNode};
+use datafusion_proto::protobuf::physical_plan_node::PhysicalPlanType;
+use datafusion_proto::protobuf::{PhysicalExprNode, PhysicalExtensionNode, PhysicalPlanNode};
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use swath_common::traverse::Traverse;
@@ -39,6 +41,7 @@ use swath_functions::list::higher_order;
 use self::functions::{
     decode_origin, encode_origin, filtered_aggregate, window_function, window_options,
 };
+use super::planning::seal::{Seal, SealedExec};
 use super::scan_codec;
 use super::work::WorkExec;
 
@@ -47,6 +50,8 @@ const SCAN: u8 = b's';
 const PARTITIONED_TOP_N: u8 = b'g';
 const PROPERTY_BARRIER: u8 = b'p';
 const WORK: u8 = b'w';
+/// A seal, and then its operator as a message of its own: nested messages have a limited depth.
+const SEAL: u8 = b'h';
 const BALLISTA: u8 = b'b';
 /// One of Ballista's operators, after the encoded functions of its hash keys.
 /// Ballista decodes these keys without our codec.
@@ -169,6 +174,15 @@ impl PhysicalExtensionCodec for Codec {
             (Some((&WORK, rest)), [input]) => {
                 Ok(WorkExec::new_plan(packing::from_bytes(rest)?, Arc::clone(input)))
             }
+            (Some((&SEAL, rest)), []) => {
+                let Ok((seal, rest)) = postcard::take_from_bytes(rest) else {
+                    return internal_err!("cannot decode a seal");
+                };
+                let node = PhysicalPlanNode::try_decode(rest)?;
+                let decoding = PhysicalPlanDecodeContext::new(context, self);
+                let operator = with_stack(|| converter.proto_to_execution_plan(&node, &decoding))?;
+                Ok(SealedExec::new_plan(seal, operator))
+            }
             (Some((&BALLISTA, rest)), _) => {
                 self.ballista.try_decode(rest, inputs, context, converter)
             }
@@ -246,6 +260,24 @@ fn require_function<T>(name: &str, found: Option<T>) -> Result<T> {
     found.map_or_else(|| not_impl_err!("function `{name}` does not exist on the cluster"), Ok)
 }
 
+/// DataFusion's codec has large stack frames, and a sealed operator takes two of them.
+fn with_stack<T>(step: impl FnOnce() -> T) -> T {
+    stacker::maybe_grow(512 << 10, 4 << 20, step)
+}
+
+/// The message for an operator with its seal.
+pub(crate) fn encode_sealed(
+    seal: &Seal,
+    operator: &Arc<dyn ExecutionPlan>,
+    context: &ExecutionPlanEncodeCtx<'_>,
+) -> Result<PhysicalPlanNode> {
+    let mut node = vec![SEAL];
+    node.extend(packing::to_bytes(seal)?);
+    with_stack(|| context.encode_child(operator))?.try_encode(&mut node)?;
+    let extension = PhysicalExtensionNode { node, inputs: Vec::new() };
+    Ok(PhysicalPlanNode { physical_plan_type: Some(PhysicalPlanType::Extension(extension)) })
+}
+
 /// Serializes a plan, with each scalar subquery replaced by its value.
 ///
 /// # Errors
@@ -274,7 +306,6 @@ impl PhysicalProtoConverterExtension for InlineSubqueries {
         plan: &Arc<dyn ExecutionPlan>,
         codec: &dyn PhysicalExtensionCodec,
     ) -> Result<PhysicalPlanNode> {
-        let plan = super::planning::distribute::skip_subqueries(plan);
         PhysicalPlanNode::try_from_physical_plan_with_converter(Arc::clone(plan), codec, self)
     }
 

@@ -27,6 +27,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::state::RunningTask;
 use super::task_errors::{Stop, classify};
 use super::{TaskEngine, dynamic_filters, job_ids, stage_boundary};
+use crate::planning::seal::unseal;
 use crate::scan_codec;
 
 type Plan = Arc<dyn ExecutionPlan>;
@@ -103,8 +104,7 @@ impl Task {
             return plan_err!("operator {name} is not allowed as the root of a stage");
         };
         let executor = &self.engine.executor;
-        let input =
-            scan_codec::open_scans(Arc::clone(input), executor, &task.notes, &self.in_flight)?;
+        let input = scan_codec::open_scans(unseal(input)?, executor, &task.notes, &self.in_flight)?;
         let input = dynamic_filters::push_down(self.engine.shuffle_inputs().wrap_readers(input)?)?;
         // The rules keep the row order of the root, on which a later stage may rely.
         swath_optimizer::apply_executor_rules(input)

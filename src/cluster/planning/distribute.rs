@@ -11,24 +11,19 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::source::DataSourceExec;
-use datafusion::logical_expr::JoinType;
 use datafusion::logical_expr::physical_planning_context::ScalarSubqueryResults;
-use datafusion::physical_expr::expressions::UnKnownColumn;
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalExpr, ScalarFunctionExpr};
-use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::empty::EmptyExec;
-use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, PartitionMode};
-use datafusion::physical_plan::limit::GlobalLimitExec;
+use datafusion::physical_plan::limit::LocalLimitExec;
 use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::placeholder_row::PlaceholderRowExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::scalar_subquery::{ScalarSubqueryExec, ScalarSubqueryLink};
 use datafusion::physical_plan::sorts::sort::SortExec;
-use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
@@ -39,13 +34,16 @@ use swath_exec::shared_subplan::SharedSubplanExec;
 use swath_exec::window::calls::window_calls;
 use swath_optimizer::physical::row_order;
 
-use super::equal_keys;
-use super::stage_plan;
+use super::broadcast::{is_broadcast, tracks_left_matches};
 use super::task_size::{self, WriteShape};
 use crate::client::JobClient;
 use crate::codec::{functions, scalar_functions};
 use crate::scan_codec;
 use crate::work::{Work, WorkExec};
+
+type Plan = Arc<dyn ExecutionPlan>;
+/// Returns `None` if it does not apply to an operator.
+type Rewrite = fn(&Plan) -> Result<Option<Plan>>;
 
 /// The operators that were reviewed for distribution: a task's output does not depend on other
 /// tasks.
@@ -92,23 +90,29 @@ const METADATA_FUNCTIONS: [&str; 2] = ["arrow_field", "arrow_metadata"];
 /// In-memory tables up to this size are sent with the plan.
 const MEMORY_BYTES_MAX: usize = 4 << 20;
 
+/// The scheduler walks a plan recursively, on a stack of a fixed size.
+const DEPTH_MAX: usize = 64;
+
 /// A plan for one job.
 #[derive(Debug)]
 pub(crate) struct Distributed {
     /// With the scans of the client.
-    pub(crate) staged: Arc<dyn ExecutionPlan>,
+    pub(crate) staged: Plan,
     /// With descriptions of these.
-    pub(crate) described: Arc<dyn ExecutionPlan>,
+    pub(crate) described: Plan,
 }
 
 /// Reshapes a plan for the cluster, or says why it must run on the client. `job_of` gives the job
 /// that computes a shared subplan, if one does.
 pub(crate) fn distribute(
-    plan: &Arc<dyn ExecutionPlan>,
+    plan: &Plan,
     client: &JobClient,
     write: Option<&WriteShape>,
     job_of: &dyn Fn(&SharedSubplanExec) -> Option<usize>,
 ) -> Result<Result<Distributed, String>> {
+    if is_deeper_than(plan, DEPTH_MAX) {
+        return Ok(Err(format!("its plan has more than {DEPTH_MAX} levels of operators")));
+    }
     let mut reason = None;
     plan.apply(|node| {
         let name = node.name();
@@ -163,9 +167,6 @@ pub(crate) fn distribute(
             .map(Transformed::yes)
     });
     let staged = staged.data()?;
-    if stage_plan::has_exchange_within_stage(&staged, client.context.session_config().options()) {
-        return Ok(Err("an exchange inside a stage cannot be distributed".into()));
-    }
     let described = Arc::clone(&staged).transform_up(|node| {
         Ok(match as_external_scan(&node).map(scan_codec::describe_scan) {
             Some(Ok(described)) => Transformed::yes(described),
@@ -180,91 +181,111 @@ pub(crate) fn distribute(
     Ok(reason.map_or(Ok(Distributed { staged, described }), Err))
 }
 
-/// Rewrites the operators that would give wrong results when Ballista splits the plan into stages.
-fn rewrite_for_stages(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let rewritten = row_order::enforce_on_cluster(plan)?.transform_up(|node| {
-        if let Some(window) = sort_by_all_partition_keys(&node)? {
-            return Ok(Transformed::yes(window));
+fn is_deeper_than(plan: &Plan, depth: usize) -> bool {
+    depth == 0 || plan.children().into_iter().any(|input| is_deeper_than(input, depth - 1))
+}
+
+/// Makes each stage correct by itself, whichever of its partitions a task gets.
+fn rewrite_for_stages(plan: &Plan) -> Result<Plan> {
+    let rewrites: [Rewrite; 10] = [
+        drop_round_robin,
+        gather_probe_side,
+        isolate_broadcast_inputs,
+        sort_by_all_partition_keys,
+        keep_series_column,
+        drop_placeholder_columns,
+        isolate_constant_branches,
+        replace_empty_partitions,
+        limit_memory_scan,
+        declare_order,
+    ];
+    let rewritten = row_order::enforce_on_cluster(plan)?.transform_up(|mut node| {
+        let mut is_changed = false;
+        for rewrite in rewrites {
+            if let Some(changed) = rewrite(&node)? {
+                node = changed;
+                is_changed = true;
+            }
         }
-        if let Some(offset) = isolate_offset(&node) {
-            return Ok(Transformed::yes(offset));
-        }
-        if let Some(series) = keep_series_column(&node)? {
-            return Ok(Transformed::yes(series));
-        }
-        if let Some(constants) = drop_placeholder_columns(&node)? {
-            return Ok(Transformed::yes(constants));
-        }
-        if node.is::<UnionExec>() {
-            return node.map_children(isolate_constant_inputs);
-        }
-        let mode = node.downcast_ref::<HashJoinExec>().map(|join| *join.partition_mode());
-        if mode == Some(PartitionMode::CollectLeft) {
-            let join = node.map_children(remove_restoring_exchange)?.data;
-            return restore_properties(join).map(Transformed::yes);
-        }
-        if node.is::<CoalescePartitionsExec>() || node.is::<RepartitionExec>() {
-            return node.map_children(remove_restoring_exchange);
-        }
-        let Some(join) = node.downcast_ref::<NestedLoopJoinExec>() else {
-            return Ok(Transformed::no(node));
-        };
-        if !tracks_left_matches(*join.join_type()) {
-            return Ok(Transformed::no(node));
-        }
-        // Only a task that sees all right rows knows which left rows have a match.
-        let right = coalesce_to_one_partition(Arc::clone(join.right()));
-        let children = vec![Arc::clone(join.left()), right];
-        Ok(Transformed::yes(replace_children_if_necessary(node, children)?))
+        Ok(Transformed::new_transformed(node, is_changed))
     });
-    remove_restoring_exchange(rewritten.data()?)?
-        .data
-        .transform_up(equal_keys::add_exchanges)?
-        .data
-        .transform_down(keep_limits_of_merges)
-        .data()
+    rewritten.data()
 }
 
-/// Repeats the limit of each merge below an exchange in an operator of its own. When Ballista plans
-/// such a stage again, it drops a merge whose order no operator needs, together with its limit.
-fn keep_limits_of_merges(
-    node: Arc<dyn ExecutionPlan>,
-) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
-    if !node.is::<CoalescePartitionsExec>() && !node.is::<RepartitionExec>() {
-        return Ok(Transformed::no(node));
-    }
-    let limited = node.transform_up(|node| {
-        let fetch = node.fetch();
-        if !node.is::<SortPreservingMergeExec>() || fetch.is_none() {
-            return Ok(Transformed::no(node));
+/// Only a hash exchange ends a stage. Within a stage, one would see only the rows of its own task.
+fn drop_round_robin(node: &Plan) -> Result<Option<Plan>> {
+    Ok(match node.downcast_ref::<RepartitionExec>() {
+        Some(exchange) if !matches!(exchange.partitioning(), Partitioning::Hash(..)) => {
+            Some(Arc::clone(exchange.input()))
         }
-        Ok(Transformed::yes(Arc::new(GlobalLimitExec::new(node, 0, fetch))))
-    })?;
-    Ok(Transformed::new(limited.data, limited.transformed, TreeNodeRecursion::Jump))
+        _ => None,
+    })
 }
 
-/// Ballista plans the exchanges of a stage again, and drops a gather that no operator requires. A
-/// limit requires one, even without a row count.
-fn coalesce_to_one_partition(mut plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
-    if plan.output_partitioning().partition_count() > 1 {
-        plan = Arc::new(CoalescePartitionsExec::new(plan));
+/// Only a task that sees all right rows knows which left rows have a match.
+fn gather_probe_side(node: &Plan) -> Result<Option<Plan>> {
+    let hashed = node.downcast_ref::<HashJoinExec>();
+    let collected = hashed.filter(|join| *join.partition_mode() == PartitionMode::CollectLeft);
+    let looped = node.downcast_ref::<NestedLoopJoinExec>().map(NestedLoopJoinExec::join_type);
+    let join_type = collected.map(HashJoinExec::join_type).or(looped);
+    let &[left, right] = &node.children()[..] else { return Ok(None) };
+    if !join_type.is_some_and(|it| tracks_left_matches(*it))
+        || right.output_partitioning().partition_count() == 1
+    {
+        return Ok(None);
     }
-    Arc::new(GlobalLimitExec::new(plan, 0, None))
+    let right = Arc::new(CoalescePartitionsExec::new(Arc::clone(right)));
+    replace_children_if_necessary(Arc::clone(node), vec![Arc::clone(left), right]).map(Some)
 }
 
-/// Ends a stage after an OFFSET without LIMIT. When Ballista plans a stage again, it replaces the
-/// merge below the OFFSET with an unordered gather. It does not do so in a stage that feeds a
-/// merge.
-fn isolate_offset(node: &Arc<dyn ExecutionPlan>) -> Option<Arc<dyn ExecutionPlan>> {
-    node.downcast_ref::<GlobalLimitExec>()
-        .filter(|limit| limit.skip() > 0 && limit.fetch().is_none())?;
-    let order = node.output_ordering()?.clone();
-    Some(Arc::new(SortPreservingMergeExec::new(order, Arc::clone(node))))
+/// Ends a stage above each input that all tasks read. If each computed it for itself, a limit or
+/// `random()` would give them different rows.
+fn isolate_broadcast_inputs(node: &Plan) -> Result<Option<Plan>> {
+    let mut inputs = Vec::from_iter(node.children().into_iter().cloned());
+    let mut is_changed = false;
+    for (position, input) in inputs.iter_mut().enumerate() {
+        let is_isolated = input.is::<CoalescePartitionsExec>() && input.fetch().is_none();
+        if is_broadcast(node, position) && !is_isolated {
+            *input = Arc::new(CoalescePartitionsExec::new(Arc::clone(input)));
+            is_changed = true;
+        }
+    }
+    is_changed.then(|| replace_children_if_necessary(Arc::clone(node), inputs)).transpose()
+}
+
+/// Ballista would add an exchange above an empty input with several partitions.
+fn replace_empty_partitions(node: &Plan) -> Result<Option<Plan>> {
+    let count = node.output_partitioning().partition_count();
+    if !node.is::<EmptyExec>() || count == 1 {
+        return Ok(None);
+    }
+    Ok(Some(MemorySourceConfig::try_new_exec(&vec![Vec::new(); count], node.schema(), None)?))
+}
+
+/// Ballista drops the limit of a table in memory when it gives a task its partitions.
+fn limit_memory_scan(node: &Plan) -> Result<Option<Plan>> {
+    let (true, Some(limit)) = (is_memory_scan(node), node.fetch()) else { return Ok(None) };
+    let Some(scan) = node.with_fetch(None) else { return Ok(None) };
+    let scan = declare_order(&scan)?.unwrap_or(scan);
+    Ok(Some(Arc::new(LocalLimitExec::new(scan, limit))))
+}
+
+/// A task does not learn the order of rows that come from another stage or with the plan, and its
+/// operators would not keep it. The sort costs nothing where the task knows it after all.
+fn declare_order(node: &Plan) -> Result<Option<Plan>> {
+    let forgets = node.is::<RepartitionExec>() || node.is::<UnionExec>() || is_memory_scan(node);
+    let (true, Some(order)) = (forgets, node.output_ordering()) else { return Ok(None) };
+    let sort = SortExec::new(order.clone(), Arc::clone(node));
+    Ok(Some(Arc::new(sort.with_preserve_partitioning(true))))
+}
+
+fn is_memory_scan(node: &Plan) -> bool {
+    node.is::<DataSourceExec>() && as_external_scan(node).is_none()
 }
 
 /// Drops the unused column of a series in a projection. datafusion-proto rebuilds the generator
 /// with the schema of its operator, which must therefore have that column.
-fn keep_series_column(node: &Arc<dyn ExecutionPlan>) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+fn keep_series_column(node: &Plan) -> Result<Option<Plan>> {
     let series = node.downcast_ref::<LazyMemoryExec>().filter(|it| it.schema().fields().is_empty());
     let Some([generator]) = series.map(|it| it.generators().as_slice()) else { return Ok(None) };
     // A generator shows its schema only in its batches. One without rows never uses it.
@@ -276,9 +297,7 @@ fn keep_series_column(node: &Arc<dyn ExecutionPlan>) -> Result<Option<Arc<dyn Ex
 
 /// The placeholder below an aggregate that statistics have answered declares the columns of that
 /// aggregate, but its row has none of their types, and so cannot be shuffled.
-fn drop_placeholder_columns(
-    node: &Arc<dyn ExecutionPlan>,
-) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+fn drop_placeholder_columns(node: &Plan) -> Result<Option<Plan>> {
     let Some(projection) = node.downcast_ref::<ProjectionExec>() else { return Ok(None) };
     let input = projection.input();
     if !input.is::<PlaceholderRowExec>()
@@ -295,9 +314,14 @@ fn drop_placeholder_columns(
 /// Gives the inputs without a table in a branch of a union their own stage. In the tasks of other
 /// branches Ballista replaces them with empty scans, which have metrics. It then discards the
 /// status of a task that reports a different number of metrics than the first, and the job stalls.
-fn isolate_constant_inputs(
-    branch: Arc<dyn ExecutionPlan>,
-) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
+fn isolate_constant_branches(node: &Plan) -> Result<Option<Plan>> {
+    if !node.is::<UnionExec>() {
+        return Ok(None);
+    }
+    Arc::clone(node).map_children(isolate_constant_inputs).data().map(Some)
+}
+
+fn isolate_constant_inputs(branch: Plan) -> Result<Transformed<Plan>> {
     if branch.is::<PlaceholderRowExec>() || branch.is::<EmptyExec>() {
         Ok(Transformed::yes(Arc::new(CoalescePartitionsExec::new(branch))))
     } else if branch.is::<CoalescePartitionsExec>() {
@@ -310,9 +334,7 @@ fn isolate_constant_inputs(
 /// A sort omits the keys that are constant or equal to others. A stage does not know what earlier
 /// ones have filtered, and its window would reject that order. The added sort costs nothing where
 /// the stage knows that its input is in order.
-fn sort_by_all_partition_keys(
-    node: &Arc<dyn ExecutionPlan>,
-) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+fn sort_by_all_partition_keys(node: &Plan) -> Result<Option<Plan>> {
     let ([call, ..], &[input]) = (window_calls(node.as_ref()), &node.children()[..]) else {
         return Ok(None);
     };
@@ -331,67 +353,6 @@ fn sort_by_all_partition_keys(
     let Some(order) = LexOrdering::new(order) else { return Ok(None) };
     let sort = SortExec::new(order, Arc::clone(input)).with_preserve_partitioning(true);
     replace_children_if_necessary(Arc::clone(node), vec![Arc::new(sort)]).map(Some)
-}
-
-/// Adds the operators that give a broadcast join the partitioning and the order that it declares.
-/// Ballista may partition such a join by its keys instead, and leaves the operators above it as
-/// they are: an aggregate that was planned for one partition would return a row for each.
-fn restore_properties(join: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let (partitioning, order) =
-        (join.output_partitioning().clone(), join.output_ordering().cloned());
-    let is_hashed = matches!(&partitioning, Partitioning::Hash(keys, _)
-        if keys.iter().all(|key| key.downcast_ref::<UnKnownColumn>().is_none()));
-    let fetch = join.fetch();
-    let plan: Arc<dyn ExecutionPlan> = if partitioning.partition_count() == 1 {
-        coalesce_to_one_partition(Arc::new(CoalescePartitionsExec::new(join).with_fetch(fetch)))
-    } else if is_hashed {
-        Arc::new(RepartitionExec::try_new(join, partitioning)?)
-    } else {
-        join
-    };
-    let Some(order) = order else { return Ok(plan) };
-    Ok(Arc::new(SortExec::new(order, plan).with_preserve_partitioning(true)))
-}
-
-/// Removes the hash exchange or the limit of [`restore_properties`] from a plan whose consumer does
-/// not depend on its partitioning.
-fn remove_restoring_exchange(
-    plan: Arc<dyn ExecutionPlan>,
-) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
-    if let Some(exchange) = plan.downcast_ref::<RepartitionExec>()
-        && exchange.input().is::<HashJoinExec>()
-        && exchange.input().output_partitioning() == exchange.partitioning()
-    {
-        return Ok(Transformed::yes(Arc::clone(exchange.input())));
-    }
-    if let Some(limit) = plan.downcast_ref::<GlobalLimitExec>()
-        && (limit.skip(), limit.fetch()) == (0, None)
-        && let Some(gather) = limit.input().downcast_ref::<CoalescePartitionsExec>()
-        && gather.input().is::<HashJoinExec>()
-    {
-        return Ok(Transformed::yes(Arc::clone(limit.input())));
-    }
-    let mode = plan.downcast_ref::<AggregateExec>().map(|aggregate| *aggregate.mode());
-    if plan.is::<ProjectionExec>()
-        || plan.is::<FilterExec>()
-        || mode == Some(AggregateMode::Partial)
-    {
-        plan.map_children(remove_restoring_exchange)
-    } else {
-        Ok(Transformed::no(plan))
-    }
-}
-
-/// Whether the output of a join depends on which left rows have a match.
-fn tracks_left_matches(join_type: JoinType) -> bool {
-    matches!(
-        join_type,
-        JoinType::Left
-            | JoinType::Full
-            | JoinType::LeftSemi
-            | JoinType::LeftAnti
-            | JoinType::LeftMark
-    )
 }
 
 fn display_name(name: &str) -> &str {
@@ -423,8 +384,8 @@ pub(crate) struct Subqueries {
 }
 
 /// The scalar subqueries of a plan, in dependency order.
-pub(crate) fn subqueries(plan: &Arc<dyn ExecutionPlan>) -> Vec<Subqueries> {
-    fn collect(plan: &Arc<dyn ExecutionPlan>, found: &mut Vec<Subqueries>) {
+pub(crate) fn subqueries(plan: &Plan) -> Vec<Subqueries> {
+    fn collect(plan: &Plan, found: &mut Vec<Subqueries>) {
         for child in plan.children() {
             collect(child, found);
         }
@@ -438,16 +399,19 @@ pub(crate) fn subqueries(plan: &Arc<dyn ExecutionPlan>) -> Vec<Subqueries> {
     found
 }
 
-/// The root of a plan below the operators that only evaluate its scalar subqueries.
-pub(crate) fn skip_subqueries(mut plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn ExecutionPlan> {
-    while let Some(subqueries) = plan.downcast_ref::<ScalarSubqueryExec>() {
-        plan = subqueries.input();
-    }
-    plan
+/// A plan without the operators that only evaluate its scalar subqueries.
+pub(crate) fn remove_subqueries(plan: &Plan) -> Result<Plan> {
+    let removed = Arc::clone(plan).transform_up(|node| {
+        Ok(match node.downcast_ref::<ScalarSubqueryExec>() {
+            Some(subqueries) => Transformed::yes(Arc::clone(subqueries.input())),
+            None => Transformed::no(node),
+        })
+    });
+    removed.data()
 }
 
 /// A scan of rows that are not in the memory of this process.
-pub(crate) fn as_external_scan(node: &Arc<dyn ExecutionPlan>) -> Option<&DataSourceExec> {
+pub(crate) fn as_external_scan(node: &Plan) -> Option<&DataSourceExec> {
     let scan = node.downcast_ref::<DataSourceExec>();
     scan.filter(|scan| !scan.data_source().is::<MemorySourceConfig>())
 }

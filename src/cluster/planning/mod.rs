@@ -2,9 +2,11 @@
 
 pub(crate) mod broadcast;
 pub(crate) mod distribute;
-pub(crate) mod equal_keys;
 pub(crate) mod explain;
 pub(crate) mod holistic;
+pub(crate) mod measured_join;
+mod outline;
 pub(crate) mod placement;
+pub(crate) mod seal;
 pub(crate) mod stage_plan;
 pub(crate) mod task_size;

@@ -76,51 +76,15 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
-        name: "repartitioned_broadcast_join",
+        name: "rewritten_plans",
         dependency: "ballista-scheduler",
-        files: &["src/cluster/planning/distribute.rs"],
-        defect: "A broadcast join is partitioned by its keys, although the operators above it \
-                 were planned for the partitions of its probe side.",
+        files: &["src/cluster/planning/seal.rs", "src/cluster/planning/distribute.rs"],
+        defect: "A finished plan is optimized again, stage by stage, and loses limits, orders and \
+                 partitionings that its other operators rely on.",
         plain: ByHand {
             version: "55.0.0",
-            how: "remove `restore_properties` and run the tests in tests/cluster/statements.rs",
-        },
-        ..DEFAULT
-    },
-    Workaround {
-        name: "exchange_within_stage",
-        dependency: "ballista-scheduler",
-        files: &["src/cluster/planning/equal_keys.rs", "src/cluster/planning/stage_plan.rs"],
-        defect: "A stage that does not know an equality from an earlier stage gets an exchange of \
-                 its own, which lacks the partitions of other tasks.",
-        plain: ByHand {
-            version: "55.0.0",
-            how: "remove `add_exchanges` and run the tests in tests/cluster/operators.rs",
-        },
-        ..DEFAULT
-    },
-    Workaround {
-        name: "keyless_outer_join_gather",
-        dependency: "ballista-scheduler",
-        files: &["src/cluster/planning/distribute.rs"],
-        defect: "The gather below an outer join without keys is dropped, so no task sees all \
-                 right rows, and the unmatched left rows are wrong.",
-        plain: ByHand {
-            version: "55.0.0",
-            how: "remove the limit from `in_one_partition` and run the tests in \
-                  tests/cluster/operators.rs",
-        },
-        ..DEFAULT
-    },
-    Workaround {
-        name: "dropped_merge_limit",
-        dependency: "ballista-scheduler",
-        files: &["src/cluster/planning/distribute.rs"],
-        defect: "A merge whose order no operator of its stage needs is dropped with its limit, \
-                 so a subquery returns the top rows of each task.",
-        plain: ByHand {
-            version: "55.0.0",
-            how: "remove `keep_limits_of_merges` and run the tests in tests/cluster/operators.rs",
+            how: "compare the list in seal.rs with each place where the scheduler or the executor \
+                  optimizes, transforms or downcasts a plan",
         },
         ..DEFAULT
     },
