@@ -89,7 +89,7 @@ pub fn byte_mask(bytes: u8x16) -> ByteMask {
 #[inline(always)]
 pub fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
     block.as_chunks::<16>().0.iter().rev().fold(0, |bits, part| {
-        (bits << 16) | u64::from(u8x16::new(*part).simd_eq(wanted).to_bitmask())
+        (bits << 16) | u64::from(u8x16::from_array(*part).simd_eq(wanted).to_bitmask())
     })
 }
 
@@ -100,9 +100,10 @@ pub fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
 pub fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
     use std::arch::aarch64::{uint8x16_t, vgetq_lane_u64, vpaddq_u8, vreinterpretq_u64_u8};
 
-    let own_bits = u8x16::new([1, 2, 4, 8, 16, 32, 64, 128, 1, 2, 4, 8, 16, 32, 64, 128]);
+    let own_bits = u8x16::from_array([1, 2, 4, 8, 16, 32, 64, 128, 1, 2, 4, 8, 16, 32, 64, 128]);
     let (parts, _) = block.as_chunks::<16>();
-    let bits = |part: usize| uint8x16_t::from(u8x16::new(parts[part]).simd_eq(wanted) & own_bits);
+    let bits =
+        |part: usize| uint8x16_t::from(u8x16::from_array(parts[part]).simd_eq(wanted) & own_bits);
     #[expect(unsafe_code, reason = "intrinsics")]
     // SAFETY: every AArch64 processor has NEON.
     unsafe {
@@ -168,7 +169,7 @@ mod tests {
                 std::array::from_fn(|at| (bits.rotate_right(at as u32) as u8).reverse_bits());
             let expected =
                 (0..16 * MASK_BITS).map(|at| ByteMask::from((bits >> (at / MASK_BITS)) & 1) << at);
-            assert_eq!(byte_mask(u8x16::new(bytes)), expected.sum::<ByteMask>());
+            assert_eq!(byte_mask(u8x16::from_array(bytes)), expected.sum::<ByteMask>());
         }
     }
 

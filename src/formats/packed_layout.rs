@@ -12,12 +12,17 @@ pub fn pack(layout: &FileLayout) -> Option<Vec<u8>> {
     if !matches!(layout.details, FormatDetails::Csv(_) | FormatDetails::Json(_)) {
         return None;
     }
-    let plain = Vec::with_capacity(128 * (layout.columns.len() + 2));
-    let plain = postcard::to_extend(layout, plain).ok()?;
-    let (mut packed, mut len) = (vec![0; plain.len() + plain.len().div_ceil(GROUP_LEN)], 0);
+    let mut plain: Vec<u8> = Vec::with_capacity(128 * (layout.columns.len() + 2));
+    postcard::to_extend(layout, &mut plain).ok()?;
+    let mut packed = vec![0; plain.len() + plain.len().div_ceil(GROUP_LEN)];
+    let mut len = 0;
     for group in plain.chunks(GROUP_LEN) {
         let (start, mut mask) = (len, 0);
         len += 1;
+        if group == [0; GROUP_LEN] {
+            packed[start] = 0;
+            continue;
+        }
         for (bit, &byte) in group.iter().enumerate() {
             packed[len] = byte;
             mask |= u8::from(byte != 0) << bit;

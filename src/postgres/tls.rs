@@ -63,6 +63,7 @@ impl TlsMode {
 }
 
 pub(crate) fn connector(server: &Server) -> Result<MakeRustlsConnect> {
+    #[expect(deprecated, reason = "ring is the one cryptography library that every client shares")]
     let provider = Arc::new(crypto::ring::default_provider());
     let is_verified = server.tls_mode >= TlsMode::VerifyCa;
     let verifier = Verifier {

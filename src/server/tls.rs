@@ -5,7 +5,7 @@ use std::sync::Arc;
 use swath_engine::{Error, Result};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::ring::default_provider;
+use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
@@ -27,7 +27,12 @@ impl Tls {
             Error::usage("the TLS key is not an unencrypted private key in PEM format")
                 .hint("to decrypt or convert it: openssl pkey -in FILE -out key.pem")
         })?;
-        let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        #[expect(
+            deprecated,
+            reason = "ring is the one cryptography library that every client shares"
+        )]
+        let provider = Arc::new(ring::default_provider());
+        let config = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key))
             .map_err(|error| {

@@ -338,7 +338,7 @@ impl Packs {
         file.seek(SeekFrom::Start(len - 16 - index_len))?;
         let mut index = vec![0; usize::try_from(index_len).map_err(|_| bad())?];
         file.read_exact(&mut index)?;
-        for line in index.chunks_exact(INDEX_LEN_BYTES as usize) {
+        for line in index.as_chunks::<{ INDEX_LEN_BYTES as usize }>().0 {
             let number =
                 |at: usize| line[at..at + 8].try_into().map(u64::from_le_bytes).unwrap_or_default();
             let hash = line[..16].try_into().map(u128::from_le_bytes).unwrap_or_default();

@@ -3,7 +3,7 @@
 use std::panic::catch_unwind;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// Runs a fuzz target on valid inputs, and on `per_round` mutations of them in each round.
 /// `SWATH_FUZZ_ROUNDS` sets the number of rounds and replaces the fixed seed.

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use swath::{CompactOptions, Engine, ErrorCode};
 

@@ -104,7 +104,7 @@ impl PhysicalExtensionCodec for Codec {
                 is_final: top.is_final(),
             };
             bytes.push(PARTITIONED_TOP_N);
-            return match postcard::to_stdvec(&encoded) {
+            return match postcard::to_vec(&encoded) {
                 Ok(encoded) => {
                     bytes.extend(encoded);
                     Ok(())
@@ -125,7 +125,7 @@ impl PhysicalExtensionCodec for Codec {
         if functions.is_empty() {
             bytes.push(BALLISTA);
         } else {
-            let Ok(encoded) = postcard::to_stdvec(&functions) else {
+            let Ok(encoded) = postcard::to_vec(&functions) else {
                 return internal_err!("cannot encode the functions of an exchange");
             };
             bytes.push(BALLISTA_WITH_FUNCTIONS);
@@ -220,7 +220,7 @@ impl PhysicalExtensionCodec for Codec {
     }
 
     fn try_encode_udwf(&self, function: &WindowUDF, bytes: &mut Vec<u8>) -> Result<()> {
-        match window_options(function).map(|options| postcard::to_stdvec(&options)) {
+        match window_options(function).map(|options| postcard::to_vec(&options)) {
             Some(Ok(encoded)) => bytes.extend(encoded),
             Some(Err(error)) => return internal_err!("cannot encode a window function: {error}"),
             None => {}

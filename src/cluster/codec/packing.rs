@@ -12,7 +12,7 @@ const LEVEL: i32 = 1;
 const UNPACKED_LEN_MAX_BYTES: u64 = 8 * MESSAGE_LEN_MAX as u64;
 
 pub(crate) fn to_bytes(value: &impl Serialize) -> Result<Vec<u8>> {
-    postcard::to_stdvec(value).map_err(|it| internal_datafusion_err!("cannot encode a plan: {it}"))
+    postcard::to_vec(value).map_err(|it| internal_datafusion_err!("cannot encode a plan: {it}"))
 }
 
 pub(crate) fn from_bytes<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {

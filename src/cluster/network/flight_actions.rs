@@ -201,7 +201,7 @@ impl<S> ActionService<S> {
 }
 
 fn to_bytes(message: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(message).unwrap_or_default()
+    postcard::to_vec(message).unwrap_or_default()
 }
 
 fn from_bytes<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Status> {

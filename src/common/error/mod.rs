@@ -578,7 +578,7 @@ impl Error {
     /// Encodes the whole error as one token that survives being embedded in other messages.
     #[doc(hidden)]
     pub fn to_token(&self) -> String {
-        let bytes = postcard::to_stdvec(self).unwrap_or_default();
+        let bytes = postcard::to_vec(self).unwrap_or_default();
         let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         format!("{TOKEN_BEGIN}{digits}{TOKEN_END}")
     }

@@ -36,8 +36,9 @@ impl PoolKey {
         let sample =
             (csv.all_seen, csv.findings.row_count == 0, &csv.findings.clues, &layout.notes);
         let reading = (layout.compression, table, sample);
-        let reading = postcard::to_extend(&reading, Vec::with_capacity(512)).ok()?;
-        Some(PoolKey::with_types(digest(&reading), layout))
+        let mut bytes: Vec<u8> = Vec::with_capacity(512);
+        postcard::to_extend(&reading, &mut bytes).ok()?;
+        Some(PoolKey::with_types(digest(&bytes), layout))
     }
 
     fn with_types(reading: Digest, layout: &FileLayout) -> Self {

@@ -72,7 +72,7 @@ impl MetadataCache {
 
     /// Stores the layouts of the files of a location.
     pub(crate) fn store_layouts(&self, location: &str, files: &[(Key, Value)]) {
-        if let (Some(key), Ok(body)) = (layouts_key(location), postcard::to_stdvec(files)) {
+        if let (Some(key), Ok(body)) = (layouts_key(location), postcard::to_vec(files)) {
             self.store.insert(&key, body);
         }
     }

@@ -231,7 +231,7 @@ impl Inspector<'_> {
                     && candidates.len() < TEMPLATES_MAX
                     && let Some(template) = Template::from_layout(layout)
                 {
-                    let id = digest(&(options_id, postcard::to_stdvec(&template).ok()));
+                    let id = digest(&(options_id, postcard::to_vec(&template).ok()));
                     if candidates.iter().all(|candidate| candidate.id != id) {
                         candidates.push(Candidate { template, id, is_used: false });
                     }

@@ -84,7 +84,7 @@ pub(crate) fn merge_schemas(
         {
             compared.add_to(&mut column);
         }
-        let first = || Some(matched.sources[0].own_type(files)).filter(|_| options.first_schema);
+        let first = || options.first_schema.then(|| matched.sources[0].own_type(files));
         column.unify_types(|| selection.requested_type(&matched.name).or_else(first));
         columns.push(column);
         shapes.push(shape);

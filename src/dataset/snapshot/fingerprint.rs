@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, Result};
+use swath_common::units::BOM_BYTES;
 use swath_formats::compression::Compression;
 use swath_formats::csv::Depth;
 use swath_formats::source_file::SourceFile;
@@ -22,7 +23,6 @@ const BUFFER_LEN_BYTES: u64 = 256 * 1024;
 const SIGNATURE_LEN_BYTES: usize = 16;
 /// A file is text if it has no zero among so many of its first bytes.
 const HEAD_LEN_BYTES: u64 = 4096;
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The fields `content` and `sheet` of an entry in the load record.
 #[derive(Debug, Clone, Copy)]
@@ -61,7 +61,10 @@ impl Fingerprint {
             compression => hash_bytes(file, compression, hasher.clone(), commit_point)
                 .or_else(|_| hash_bytes(file, Compression::None, hasher, commit_point))?,
         };
-        let content = hashes.text.filter(|_| !is_recorded(hashes.bytes)).unwrap_or(hashes.bytes);
+        let content = match hashes.text {
+            Some(text) if !is_recorded(hashes.bytes) => text,
+            _ => hashes.bytes,
+        };
         Ok(Fingerprint { content, sheet })
     }
 }
@@ -85,7 +88,7 @@ fn hash_bytes(
     let mut text = None;
     if !head.contains(&0) {
         let mut lines = LineHasher { hasher: hasher.clone(), last: b'\n' };
-        lines.write(head.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&head));
+        lines.write(head.strip_prefix(BOM_BYTES).unwrap_or(&head));
         text = Some(lines);
     }
     hasher.write(&head);

@@ -161,9 +161,8 @@ impl Target {
 
     pub(crate) fn is_delta(&self) -> bool {
         #[cfg(feature = "delta")]
-        if self.as_delta().is_some() {
-            return true;
-        }
+        return self.as_delta().is_some();
+        #[cfg(not(feature = "delta"))]
         false
     }
 

@@ -46,7 +46,7 @@ impl Index {
         let mut bundles = self.bundles.lock();
         bundles.insert(0, bundle);
         bundles.truncate(BUNDLES_MAX);
-        if let Ok(bytes) = postcard::to_stdvec(&*bundles) {
+        if let Ok(bytes) = postcard::to_vec(&*bundles) {
             store.insert(&self.name, bytes);
         }
     }

@@ -571,7 +571,7 @@ mod tests {
     fn unescaping_agrees_with_a_loop_over_bytes() {
         let mut state = 1_u64;
         for round in 0..if cfg!(miri) { 40_usize } else { 4000 } {
-            let escape = [b'"', b'\\'][round % 2];
+            let escape = b"\"\\"[round % 2];
             let tokenizer = Tokenizer::new(&Dialect { escape: Some(escape), ..Dialect::default() });
             let bytes = Vec::from_iter((0..round * 7 % 199).map(|_| {
                 state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);

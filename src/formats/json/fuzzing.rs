@@ -98,7 +98,7 @@ fn print_string(text: RawText<'_>, printed: &mut Vec<u8>) {
     let mut unescaper = Unescaper::default();
     let found = String::from_utf8(unescaper.decode(text).to_vec()).expect("valid UTF-8");
     // `serde_json` rejects the unpaired surrogates that we replace.
-    let found = Some(found).filter(|_| !unescaper.has_replaced);
+    let found = (!unescaper.has_replaced).then_some(found);
     assert_eq!(found, serde_json::from_slice::<String>(&quoted).ok());
     printed.extend(quoted);
 }

@@ -338,7 +338,7 @@ fn scan_key(text: &[u8], from: usize) -> Parsed<(Span, usize)> {
 
 #[inline(always)]
 fn block_at(text: &[u8], at: usize) -> Option<u8x16> {
-    text.get(at..at.wrapping_add(16))?.first_chunk().copied().map(u8x16::new)
+    text.get(at..at.wrapping_add(16))?.first_chunk().copied().map(u8x16::from_array)
 }
 
 /// The offset of the next quote, backslash or control character, or with `stops_at_non_ascii` also

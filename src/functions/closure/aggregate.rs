@@ -127,7 +127,7 @@ impl<S, A, R> std::fmt::Debug for Group<S, A, R> {
 }
 
 fn serialize(state: &impl Serialize) -> Result<Vec<u8>, String> {
-    postcard::to_stdvec(state).map_err(|error| format!("cannot serialize its state: {error}"))
+    postcard::to_vec(state).map_err(|error| format!("cannot serialize its state: {error}"))
 }
 
 impl<S: AggregateState, A: FunctionArgument, R: FunctionResult> Accumulator for Group<S, A, R> {

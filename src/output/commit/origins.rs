@@ -59,7 +59,8 @@ fn inherited_key(name: &str) -> Option<u64> {
 /// The `ID-N` part of a name, if the file was last written by compaction.
 fn compaction_id(name: &str) -> Option<&str> {
     let (_, rest) = name.rsplit_once(COMPACTED)?;
-    Some(rest.split_once('.')?.0).filter(|_| !rest.contains(PATCH))
+    let (id, _) = rest.split_once('.')?;
+    (!rest.contains(PATCH)).then_some(id)
 }
 
 fn marker_path(name: &str) -> PathBuf {

@@ -290,11 +290,11 @@ pub(crate) fn with_checksums(
 ) -> Result<(Chunk, ColumnCloseResult)> {
     let len_before: usize = buffers.iter().map(Bytes::len).sum();
     let (mut dictionary, mut data) = (Vec::new(), Vec::new());
-    for page in buffers.chunks_exact(2) {
-        let (header, is_dictionary) = with_checksum(&page[0], &page[1])
+    for [header, body] in buffers.as_chunks().0 {
+        let (header, is_dictionary) = with_checksum(header, body)
             .ok_or_else(|| ParquetError::General("invalid page header".into()))?;
         let pages = if is_dictionary { &mut dictionary } else { &mut data };
-        pages.push((header, page[1].clone()));
+        pages.push((header, body.clone()));
     }
     let len_of = |(header, body): &(Bytes, Bytes)| header.len() + body.len();
     let dictionary_len: usize = dictionary.iter().map(len_of).sum();

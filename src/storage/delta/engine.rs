@@ -20,7 +20,7 @@ use delta_kernel::schema::{SchemaRef, StructType};
 use delta_kernel::{
     Engine, EngineData, EvaluationHandler, FileDataReadResultIterator, FileMeta, FileSize,
     FilteredEngineData, JsonHandler, KernelError, KernelResult, KernelResultIterator,
-    KernelResultIteratorStatic, ParquetFooter, ParquetHandler, PredicateRef, StorageHandler,
+    ParquetFooter, ParquetHandler, PredicateRef, StorageHandler,
 };
 use parking_lot::Mutex;
 use parquet::arrow::ArrowWriter;
@@ -146,7 +146,7 @@ impl JsonHandler for LogEngine {
     fn write_json_file(
         &self,
         url: &Url,
-        rows: KernelResultIterator<'_, FilteredEngineData>,
+        rows: Box<dyn KernelResultIterator<FilteredEngineData> + '_>,
         overwrite: bool,
     ) -> KernelResult<FileSize> {
         self.write(url, to_json_bytes(rows)?, overwrite)
@@ -182,7 +182,7 @@ impl ParquetHandler for LogEngine {
     fn write_parquet_file(
         &self,
         url: Url,
-        data: KernelResultIteratorStatic<Box<dyn EngineData>>,
+        data: Box<dyn KernelResultIterator<Box<dyn EngineData>>>,
     ) -> KernelResult<FileSize> {
         let mut writer: Option<ArrowWriter<Vec<u8>>> = None;
         for batch in data {

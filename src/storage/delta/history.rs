@@ -1,6 +1,7 @@
 //! The history of a Delta Lake table: one entry for each commit that the log still has.
 
 use delta_kernel::FileMeta;
+use delta_kernel::KernelError;
 use serde::Deserialize;
 use serde_json::Value;
 use swath_common::error::Result;
@@ -41,7 +42,7 @@ impl DeltaLog {
             let (_, bytes) = read.map_err(|error| self.error(error))?;
             let (mut info, mut files_added, mut files_removed) = (Value::Null, 0, 0);
             for action in serde_json::Deserializer::from_slice(&bytes).into_iter::<Action>() {
-                let action = action.map_err(|error| self.error(error.into()))?;
+                let action = action.map_err(|error| self.error(KernelError::from(error)))?;
                 info = action.commit_info.unwrap_or(info);
                 files_added += u64::from(action.add.is_some());
                 files_removed += u64::from(action.remove.is_some());

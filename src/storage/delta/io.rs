@@ -13,7 +13,8 @@ use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 use delta_kernel::{
-    FileMeta, FileSlice, KernelError, KernelResult, KernelResultIteratorStatic, StorageHandler,
+    FileMeta, FileSlice, KernelError, KernelResult, KernelResultIterator, StorageHandler,
+    keep_listing,
 };
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
@@ -186,7 +187,11 @@ fn child(directory: &Url, name: &str) -> Url {
 
 impl StorageHandler for Storage {
     /// Subdirectories are skipped: the kernel reads sidecars and staged commits by name.
-    fn list_from(&self, start: &Url) -> KernelResult<KernelResultIteratorStatic<FileMeta>> {
+    fn list_from(
+        &self,
+        start: &Url,
+        end: Option<&Url>,
+    ) -> KernelResult<Box<dyn KernelResultIterator<FileMeta>>> {
         let directory = start.join("./")?;
         let after = start.path().rsplit('/').next().unwrap_or_default();
         let (root, is_local) = (start.join("../")?, start.scheme() == "file");
@@ -214,17 +219,21 @@ impl StorageHandler for Storage {
             // The listing may have the version that has decided a commit to other tables.
             self.recover_local(&root).map_err(to_kernel)?;
         } else if self.recover_in_store(&root, &files).map_err(to_kernel)? {
-            return Storage { is_committing: true, ..self.clone() }.list_from(start);
+            return Storage { is_committing: true, ..self.clone() }.list_from(start, end);
         }
         if let Some(log) = &self.pending {
             log.amend_listing(start, &mut files)?;
         }
         files.retain(|file| !self.hides(&file.location));
         files.sort();
-        Ok(Box::new(files.into_iter().map(Ok)))
+        let end = end.cloned();
+        Ok(Box::new(files.into_iter().map(Ok).take_while(move |it| keep_listing(it, end.as_ref()))))
     }
 
-    fn read_files(&self, files: Vec<FileSlice>) -> KernelResult<KernelResultIteratorStatic<Bytes>> {
+    fn read_files(
+        &self,
+        files: Vec<FileSlice>,
+    ) -> KernelResult<Box<dyn KernelResultIterator<Bytes>>> {
         let storage = self.clone();
         Ok(Box::new(files.into_iter().map(move |(url, range)| storage.read(&url, range))))
     }

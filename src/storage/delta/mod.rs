@@ -135,7 +135,7 @@ impl DeltaLog {
         if let Some(version) = version {
             builder = builder.at_version(version);
         }
-        builder.build(self.engine())
+        builder.build(self.engine()).map_err(cause)
     }
 
     /// Builds a snapshot from the commits alone, after an `error` that a missing or damaged
@@ -207,7 +207,7 @@ impl DeltaLog {
     fn list_files(&self, first: u64) -> Result<Vec<FileMeta>> {
         let list = || -> Result<Vec<FileMeta>, KernelError> {
             let start = format!("{}/{first:020}", TableFormat::Delta.log_directory());
-            self.engine.storage_handler().list_from(&self.url.join(&start)?)?.collect()
+            self.engine.storage_handler().list_from(&self.url.join(&start)?, None)?.collect()
         };
         list().map_err(|error| self.error(error))
     }
@@ -233,8 +233,8 @@ impl DeltaLog {
     }
 
     /// Converts an error of the kernel.
-    pub(crate) fn error(&self, error: KernelError) -> Error {
-        let (code, message) = match error {
+    pub(crate) fn error(&self, error: impl Into<delta_kernel::Error>) -> Error {
+        let (code, message) = match cause(error.into()) {
             KernelError::Backtraced { source, .. } => return self.error(*source),
             KernelError::GenericError { source } => match source.downcast::<Error>() {
                 Ok(swath_error) => return *swath_error,
@@ -262,6 +262,17 @@ impl DeltaLog {
             other => (ErrorCode::BadFileFormat, format!("invalid Delta Lake log: {other}")),
         };
         Error::data(message).with_code(code).at(Place::file(&self.name))
+    }
+}
+
+/// The failure behind an error of the kernel, which words some of them as Spark does.
+fn cause(error: delta_kernel::Error) -> KernelError {
+    match error {
+        delta_kernel::Error::Kernel(error) => error,
+        delta_kernel::Error::Delta(error) => {
+            error.try_into_kernel_error().unwrap_or_else(|it| KernelError::generic(it.message()))
+        }
+        other => KernelError::generic(other),
     }
 }
 

@@ -203,7 +203,7 @@ impl TableVersion {
     }
 
     /// The files that were added and not removed, each with its statistics.
-    fn replay(&self) -> KernelResult<Vec<(ScanFile, Option<String>)>> {
+    fn replay(&self) -> delta_kernel::Result<Vec<(ScanFile, Option<String>)>> {
         let scan = Arc::clone(&self.snapshot).scan_builder().without_row_transforms().build()?;
         let mut added = Vec::new();
         for metadata in scan.scan_metadata(self.log.engine())? {
@@ -223,7 +223,8 @@ impl TableVersion {
     /// Where a data file is, and the name by which the user knows it.
     pub fn locate(&self, file: &DataFile) -> Result<(FileLocation, String)> {
         let root = self.log.url();
-        let url = root.join(&file.path).map_err(|error| self.log.error(error.into()))?;
+        let url =
+            root.join(&file.path).map_err(|error| self.log.error(KernelError::from(error)))?;
         let location = FileLocation::from_url(&url)?;
         let name = match (url.as_str().strip_prefix(root.as_str()), &location) {
             (Some(relative), _) => {
@@ -291,6 +292,7 @@ fn nested_arrow_type(delta_type: &DeltaType, zone: &Arc<str>) -> Result<DataType
             return Ok(DataType::Map(Arc::new(entries), false));
         }
         DeltaType::Variant(_) => return Ok(DataType::Utf8View),
+        DeltaType::File(_) => return Err("file types"),
     };
     Ok(match primitive {
         PrimitiveType::String => DataType::Utf8,
@@ -311,7 +313,7 @@ fn nested_arrow_type(delta_type: &DeltaType, zone: &Arc<str>) -> Result<DataType
         PrimitiveType::Decimal(decimal) => {
             DataType::Decimal128(decimal.precision(), decimal.scale().cast_signed())
         }
-        PrimitiveType::IntervalYearMonth | PrimitiveType::IntervalDayTime => {
+        PrimitiveType::IntervalYearMonth(_) | PrimitiveType::IntervalDayTime(_) => {
             return Err("interval types");
         }
     })
@@ -327,7 +329,7 @@ fn logical_type(delta_type: &DeltaType) -> Option<LogicalType> {
         DeltaType::Map(map) => {
             LogicalType::new_map(logical_type(&map.key_type), logical_type(&map.value_type))
         }
-        DeltaType::Primitive(_) => None,
+        DeltaType::Primitive(_) | DeltaType::File(_) => None,
     }
 }
 
@@ -357,6 +359,6 @@ fn map_type(delta_type: &DeltaType, mode: ColumnMappingMode) -> ColumnMapping {
             [&map.key_type, &map.value_type].map(|it| map_type(it, mode)),
         )),
         DeltaType::Variant(_) => ColumnMapping::Variant,
-        DeltaType::Primitive(_) => ColumnMapping::Scalar,
+        DeltaType::Primitive(_) | DeltaType::File(_) => ColumnMapping::Scalar,
     }
 }

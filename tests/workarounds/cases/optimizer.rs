@@ -190,7 +190,7 @@ pub(super) const CASES: &[Workaround] = &[
         name: "join_filter_qualifiers",
         files: &["src/optimizer/workarounds/join_key_names.rs"],
         defect: "A column with and without its qualifier counts twice in the filter of a join.",
-        plain: ByHand { version: "55.2.0", how: "remove `qualify_filter`, and run sql/joins.slt" },
+        plain: ByHand { version: "55.3.0", how: "remove `qualify_filter`, and run sql/joins.slt" },
         ..DEFAULT
     },
     Workaround {
@@ -325,7 +325,7 @@ pub(super) const CASES: &[Workaround] = &[
         files: &["src/optimizer/analyzer/decorrelate/mod.rs"],
         defect: "Moving a field access through `t.x AS x` builds a schema with ambiguous names.",
         plain: ByHand {
-            version: "55.2.0",
+            version: "55.3.0",
             how: "keep the names of the domain columns in `aliased`, and run sql/unnest.slt",
         },
         ..DEFAULT
@@ -392,7 +392,7 @@ pub(super) const CASES: &[Workaround] = &[
         files: &["src/engine/runtime/config.rs"],
         defect: "An exchange deadlocks when its spill pool has two open files.",
         plain: ByHand {
-            version: "55.2.0",
+            version: "55.3.0",
             how: "see whether apache/datafusion#24891 is part of the release",
         },
         ..DEFAULT
@@ -470,7 +470,7 @@ pub(super) const CASES: &[Workaround] = &[
         sql: "SELECT count(*) FROM (SELECT DISTINCT * FROM \
               (SELECT value, value % 2 AS odd, [[1], [2]] AS l FROM range(30000)))",
         plain: ByHand {
-            version: "55.2.0",
+            version: "55.3.0",
             how: "remove `has_nested_constant` and run this statement with --threads 1",
         },
         right: Rows("30000"),
@@ -768,7 +768,7 @@ pub(super) const CASES: &[Workaround] = &[
         defect: "Where a partition key turns out to be constant, the physical plan can fail its \
                  own sanity check; swath then uses one partition.",
         plain: ByHand {
-            version: "55.2.0",
+            version: "55.3.0",
             how: "no reproducing statement is known; disable the retry with one partition, run \
                   the SQL fuzzer, and look for `is not partitioned as it requires`",
         },
@@ -784,7 +784,7 @@ pub(super) const CASES: &[Workaround] = &[
         ],
         sql: "SELECT max(k) OVER (PARTITION BY n ORDER BY k) FROM (SELECT lower(t.s) k, sum(t.i) n \
               FROM '{dir}/x.parquet' t JOIN '{dir}/x.parquet' u USING (j) GROUP BY 1) WHERE k = 'a'",
-        plain: ByHand { version: "55.2.0", how: "remove the rule and run this statement" },
+        plain: ByHand { version: "55.3.0", how: "remove the rule and run this statement" },
         right: Rows("a"),
         ..DEFAULT
     },
@@ -863,7 +863,7 @@ pub(super) const CASES: &[Workaround] = &[
         defect: "Planning is very slow above an aggregate without keys that has hundreds of \
                  results, because each one is tracked as a constant.",
         plain: ByHand {
-            version: "55.2.0",
+            version: "55.3.0",
             how: "time SUMMARIZE over 70 columns with `common_subplan::is_wide` returning false",
         },
         ..DEFAULT
@@ -874,7 +874,7 @@ pub(super) const CASES: &[Workaround] = &[
         defect: "A sort asks for more memory in order to spill, and fails when rows are long or \
                  other operators hold the pool.",
         plain: ByHand {
-            version: "55.2.0",
+            version: "55.3.0",
             how: "run the tests with a memory limit on DataFusion's `SortExec` instead of the \
                   external sort",
         },

@@ -42,7 +42,7 @@ pub(super) const CASES: &[Workaround] = &[
         defect: "The Parquet reader allocates and recurses as far as a footer or page header \
                  claims, so a corrupt file can abort the process.",
         plain: ByHand {
-            version: "59.3.2",
+            version: "59.3.3",
             how: "see whether the decoder bounds counts, page sizes and schema depth before it \
                   uses them",
         },
@@ -118,7 +118,7 @@ pub(super) const CASES: &[Workaround] = &[
         defect: "`ProjectionOpener` returns a nullable partition column as NOT NULL, except in the \
                  NULL partition.",
         plain: ByHand {
-            version: "55.2.0",
+            version: "55.3.0",
             how: "remove `DeclaredSchemaOpener` and run .ci/differential with 10,000 queries",
         },
         ..DEFAULT
@@ -129,7 +129,7 @@ pub(super) const CASES: &[Workaround] = &[
         files: &["src/functions/window/filtered.rs", "src/functions/window/navigation.rs"],
         defect: "A serialized window call loses its FILTER, its IGNORE NULLS and its reversal.",
         plain: ByHand {
-            version: "55.2.0",
+            version: "55.3.0",
             how: "stop encoding `navigation::Options` in the codec and run the tests in tests/cluster/statements.rs",
         },
         ..DEFAULT
@@ -140,7 +140,7 @@ pub(super) const CASES: &[Workaround] = &[
         files: &["src/cluster/planning/distribute.rs"],
         defect: "A serialized series fails if its column is unused.",
         plain: ByHand {
-            version: "55.2.0",
+            version: "55.3.0",
             how: "remove `keep_series_column` and run the tests in tests/slt.rs",
         },
         ..DEFAULT

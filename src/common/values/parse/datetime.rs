@@ -308,7 +308,7 @@ pub(super) fn parse_offset(text: &[u8]) -> Option<i32> {
         _ => return None,
     };
     let (hours, minutes) = match rest {
-        [a, b] => ([*a, *b], [b'0', b'0']),
+        [a, b] => ([*a, *b], *b"00"),
         [a, b, c, d] | [a, b, b':', c, d] => ([*a, *b], [*c, *d]),
         _ => return None,
     };

@@ -304,7 +304,7 @@ mod tests {
     fn check(text: &str, point: &str, comma: &str) {
         let notation = Notation::default();
         let number = FormattedNumber::parse(text, &notation);
-        let found = [b'.', b','].map(|decimal| {
+        let found = (*b".,").map(|decimal| {
             let read = number.as_ref().and_then(|number| number.read(decimal, &notation));
             String::from_utf8(read.unwrap_or_default().0).expect("ASCII")
         });

@@ -188,7 +188,7 @@ impl<'a> ResultWriter<'a> {
         let file = path.as_ref().and_then(|path| Some(path.file_name()?.to_str()?.to_string()));
         let entry = Entry { notes, file };
         let encode = || {
-            let mut bytes = postcard::to_stdvec(&entry).ok()?;
+            let mut bytes = postcard::to_vec(&entry).ok()?;
             if path.is_none() {
                 let mut writer = StreamWriter::try_new(&mut bytes, &self.schema).ok()?;
                 self.batches.iter().try_for_each(|batch| writer.write(batch)).ok()?;

@@ -349,7 +349,7 @@ fn scan_narrow(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Stru
             };
         }
     };
-    let add = |one, other| (u32x8::new(one) + u32x8::new(other)).to_array();
+    let add = |one, other| (u32x8::from_array(one) + u32x8::from_array(other)).to_array();
     scanner.scan_with(text, positions, found, classify, prefix_xor_by_steps, add);
 }
 

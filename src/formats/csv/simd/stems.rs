@@ -123,8 +123,10 @@ impl Stems {
     #[inline(always)]
     fn test_narrow(&self, window: &Window) -> u32 {
         let test = |start: usize| {
-            let load = |at: usize| u8x16::new(std::array::from_fn(|idx| window[start + at + idx]));
-            let find = |at: usize| u8x16::new(self.tables[at]).shuffle(load(at) & u8x16::splat(15));
+            let load =
+                |at: usize| u8x16::from_array(std::array::from_fn(|idx| window[start + at + idx]));
+            let find =
+                |at: usize| u8x16::from_array(self.tables[at]).shuffle(load(at) & u8x16::splat(15));
             let excess = load(0).min(load(2)).saturating_sub(u8x16::splat(self.floor));
             let found = (find(0) & find(1) & find(2) & find(3)).min(excess);
             found.simd_eq(u8x16::splat(0)).to_bitmask()

@@ -50,7 +50,9 @@ impl KeyPredictor {
         let predicted = &self.predictions[usize::from(slot) % SLOT_COUNT];
         let found = text.get(from..from.wrapping_add(TEXT_LEN_MAX))?.as_chunks::<16>().0;
         let equal = |half: usize| {
-            u8x16::new(found[half]).simd_eq(u8x16::new(predicted.text[half])).to_bitmask()
+            u8x16::from_array(found[half])
+                .simd_eq(u8x16::from_array(predicted.text[half]))
+                .to_bitmask()
         };
         if !(equal(0) | equal(1) << 16) & predicted.mask != 0 {
             return None;

@@ -80,8 +80,8 @@ mod neon {
         let filler = u32x8::splat(null_code);
         for (group, byte) in groups.iter_mut().zip(validity.as_slice()) {
             let window = match codes.first_chunk::<8>() {
-                Some(window) => u32x8::new(*window),
-                None => u32x8::new(padded(codes)),
+                Some(window) => u32x8::from_array(*window),
+                None => u32x8::from_array(padded(codes)),
             };
             let table: [u8x16; 2] = cast(window ^ filler);
             let sources: u32x8 = cast(SOURCES[usize::from(*byte)]);

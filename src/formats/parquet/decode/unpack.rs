@@ -70,9 +70,9 @@ mod neon {
         let unpacker = |first_bit: u32| {
             let bits = [0_u32, 1, 2, 3].map(|lane| first_bit + lane * width);
             let sources: u8x16 = cast(bits.map(|bit| bit / 8 * 0x0101_0101 + 0x0302_0100));
-            let shifts = u32x4::new(bits.map(|bit| bit % 8));
+            let shifts = u32x4::from_array(bits.map(|bit| bit % 8));
             move |packed: [u8; 16]| {
-                let words: u32x4 = cast(u8x16::new(packed).shuffle(sources));
+                let words: u32x4 = cast(u8x16::from_array(packed).shuffle(sources));
                 (words >> shifts) & mask
             }
         };

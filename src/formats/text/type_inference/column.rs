@@ -192,7 +192,8 @@ impl DateForm {
             return false;
         }
         let is_within = |start: usize| {
-            let load = |bytes: &[u8]| u8x16::new(*bytes[start..].first_chunk().unwrap_or(&[0; 16]));
+            let load =
+                |bytes: &[u8]| u8x16::from_array(*bytes[start..].first_chunk().unwrap_or(&[0; 16]));
             let own = load(text);
             own.max(load(&self.bounds[0])).min(load(&self.bounds[1])) == own
         };
@@ -217,7 +218,7 @@ fn find_form(text: &[u8], range: &Range<usize>) -> usize {
         return 0;
     };
     let byte = |at: usize| window[at % WINDOW_LEN];
-    let values = u8x16::new(*window) ^ u8x16::splat(b'0');
+    let values = u8x16::from_array(*window) ^ u8x16::splat(b'0');
     let digits = values.min(u8x16::splat(9)).simd_eq(values).to_bitmask() as usize;
     let (sign, end) = (usize::from(byte(0) == b'-'), 1_usize << len);
     let others = !(digits | sign) & (end - 1);

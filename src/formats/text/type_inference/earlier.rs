@@ -178,7 +178,7 @@ impl Evidence {
         }
         let mut all = own.clone();
         all.hints.merge(earlier.hints());
-        for decimal in [b'.', b','] {
+        for decimal in *b".," {
             if is_proven(decimal) {
                 all.add_proof(decimal, earlier.has(GROUPS));
             } else if earlier.has(flag_for(ASSUMED, decimal)) {

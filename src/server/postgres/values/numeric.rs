@@ -71,7 +71,7 @@ pub(super) fn read_binary(mut bytes: &[u8]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     use super::*;
 

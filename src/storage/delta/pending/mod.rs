@@ -120,7 +120,9 @@ impl PendingLogs {
 
 impl PendingLog {
     fn new(location: &str, log: DeltaLog) -> Result<Self> {
-        let join = |url: &Url, name: &str| url.join(name).map_err(|error| log.error(error.into()));
+        let join = |url: &Url, name: &str| {
+            url.join(name).map_err(|error| log.error(KernelError::from(error)))
+        };
         let directory = join(&log.url, &format!("{}/", TableFormat::Delta.log_directory()))?;
         let hint = log.engine.storage.read(&join(&directory, CHECKPOINT_HINT)?, None).ok();
         let (commits, new_files, copied) = Default::default();

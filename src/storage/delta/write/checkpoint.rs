@@ -10,6 +10,7 @@ use swath_common::error::Result;
 
 use super::DeltaTable;
 use super::features::{all_features, names};
+use crate::delta::cause;
 
 const CHECKPOINT_INTERVAL_DEFAULT: u64 = 10;
 /// The features that restrict new rows, and add nothing to a checkpoint.
@@ -30,9 +31,9 @@ impl DeltaTable {
         self.check_checkpoint_retention()?;
         let engine = self.log.engine();
         let committed = Snapshot::builder_from(Arc::clone(previous)).at_version(version);
-        let written = committed
-            .build(engine)
-            .and_then(|one| without_row_rules(&one)?.checkpoint(engine, None));
+        let committed = committed.build(engine).map_err(|error| self.log.error(error))?;
+        let writable = without_row_rules(&committed).map_err(|error| self.log.error(error))?;
+        let written = writable.checkpoint(engine, None);
         written.map(drop).map_err(|error| self.log.error(error))
     }
 }
@@ -61,8 +62,9 @@ fn without_row_rules(snapshot: &Snapshot) -> KernelResult<SnapshotRef> {
         serde_json::from_value(protocol)?,
         table.table_root().clone(),
         snapshot.version(),
-    )?;
-    Ok(Arc::new(Snapshot::new(snapshot.log_segment().clone(), table)?))
+    )
+    .map_err(cause)?;
+    Ok(Arc::new(Snapshot::new(snapshot.log_segment().clone(), table).map_err(cause)?))
 }
 
 #[cfg(test)]
@@ -73,7 +75,8 @@ mod tests {
 
     /// Once this fails, the kernel may no longer need [`without_row_rules`].
     #[test]
-    fn the_kernel_refuses_to_write_with_check_constraints() -> KernelResult<()> {
+    fn the_kernel_refuses_to_write_with_check_constraints() -> Result<(), Box<dyn std::error::Error>>
+    {
         let column = json!({"name": "n", "type": "long", "nullable": true, "metadata": {}});
         let metadata = serde_json::from_value(json!({
             "id": "id", "format": {"provider": "parquet", "options": {}},

@@ -180,7 +180,7 @@ impl DeltaTable {
     /// The in-commit timestamp of the next version, if the table has them. They must increase.
     pub(super) fn next_timestamp(&self) -> Result<Option<i64>> {
         let Some(snapshot) = &self.snapshot else { return Ok(None) };
-        let last = snapshot.get_in_commit_timestamp(self.log.engine());
+        let last = snapshot.reader().get_in_commit_timestamp(self.log.engine());
         let last = last.map_err(|error| self.log.error(error))?;
         Ok(last.map(|last| now_ms().max(last.saturating_add(1))))
     }

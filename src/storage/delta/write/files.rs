@@ -28,13 +28,14 @@ impl DeltaTable {
         {
             return Ok(files.clone());
         }
-        let kernel = |error| self.log.error(error);
+        let kernel = |error: delta_kernel::Error| self.log.error(error);
         let scan = Arc::clone(snapshot).scan_builder().without_row_transforms().build();
         let scan = scan.map_err(kernel)?;
         let mut files: Vec<LiveFile> = Vec::new();
         for part in scan.scan_metadata(self.log.engine()).map_err(kernel)? {
-            let rows = part.and_then(|part| part.scan_files.apply_selection_vector());
-            let rows = rows.and_then(|rows| rows.try_into_record_batch()).map_err(kernel)?;
+            let rows = part.map_err(kernel)?.scan_files.apply_selection_vector();
+            let rows = rows.and_then(|rows| rows.try_into_record_batch());
+            let rows = rows.map_err(|error| self.log.error(error))?;
             files.extend(
                 read_files(&rows).ok_or_else(|| self.invalid("an `add` action is invalid"))?,
             );

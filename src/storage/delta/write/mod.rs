@@ -151,7 +151,7 @@ impl DeltaTable {
 
     fn has_versions(&self) -> Result<bool> {
         let first = self.commit_url(0)?.join("0").map_err(|error| self.invalid(error))?;
-        let files = self.log.engine().storage_handler().list_from(&first);
+        let files = self.log.engine().storage_handler().list_from(&first, None);
         let files = files.and_then(|files| files.collect::<Result<Vec<_>, _>>());
         let files = files.map_err(|error| self.log.error(error))?;
         let mut names = files.iter().filter_map(|file| file.location.path().rsplit('/').next());
@@ -212,7 +212,8 @@ impl DeltaTable {
     /// When the log cannot be read.
     pub fn has_batch(&self, batch: &str) -> Result<bool> {
         let Some(snapshot) = &self.snapshot else { return Ok(false) };
-        let found = snapshot.get_app_id_version(&actions::app_id(batch), self.log.engine());
+        let found =
+            snapshot.reader().get_app_id_version(&actions::app_id(batch), self.log.engine());
         Ok(found.map_err(|error| self.log.error(error))?.is_some())
     }
 
