@@ -11,6 +11,8 @@ pub const HIDDEN: &str = "__swath_hidden_";
 pub const STRUCT_FIELD: &str = "swath_field";
 /// The Unicode byte order mark, which some editors write at the start of a file.
 pub const BOM: char = '\u{feff}';
+/// The same in UTF-8.
+pub const BOM_BYTES: &[u8] = "\u{feff}".as_bytes();
 
 /// Whether a word means NULL in a numeric, date or boolean column of a text file.
 #[inline]

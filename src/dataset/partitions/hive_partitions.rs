@@ -147,7 +147,8 @@ fn find_string_order(name: &str, values: &[&str], typing: &KeyTyping<'_>) -> Opt
     {
         return None;
     }
-    partition_types::string_order(values, &csv.notation).filter(|_| !(typing.was_varchar)(name))
+    let order = partition_types::string_order(values, &csv.notation)?;
+    if (typing.was_varchar)(name) { None } else { Some(order) }
 }
 
 /// Converts the distinct values of a key; `None` if it stays VARCHAR. Also returns the note on an

@@ -137,7 +137,10 @@ fn has_exact_bounds(file: &DatasetFile, stored: &Arc<Field>) -> Option<bool> {
 
 /// Reads a column whose statistics do not settle it. `None` if that fails.
 fn has_small_values(file: &DatasetFile, column: &ColumnSpec) -> Option<bool> {
-    let layout = file.layout.as_ref().ok().filter(|_| !file.source.is_stream())?;
+    if file.source.is_stream() {
+        return None;
+    }
+    let layout = file.layout.as_ref().ok()?;
     for batch in read_rows(&file.source, layout, from_ref(column)).ok()? {
         if has_large_double(batch.ok()?.column(0)) {
             return Some(false);

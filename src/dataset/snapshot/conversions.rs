@@ -68,7 +68,8 @@ fn find_namesakes<'a>(files: &[&'a DatasetFile]) -> Vec<[&'a DatasetFile; 2]> {
     if extensions.all(|extension| Some(extension) == first) {
         return Vec::new();
     }
-    let (mut by_stem, mut pairs) = (HashMap::new(), Vec::new());
+    let mut by_stem = HashMap::new();
+    let mut pairs = Vec::new();
     for file in files {
         let earlier = by_stem.insert((stem(&file.source.name), &file.partition_values), file);
         pairs.extend(earlier.map(|earlier| [earlier, file]));
@@ -92,7 +93,8 @@ fn is_conversion(dataset: &Dataset, files: [&DatasetFile; 2]) -> Option<bool> {
     let shared = dataset.columns.iter().filter(is_shared);
     let columns = Vec::from_iter(shared.take(COMPARED_COLUMNS_MAX).cloned());
     let read = |idx: usize| read_first_rows(&files[idx].source, layouts[idx], &columns).ok()?;
-    let (one, other) = (read(0)?, read(1)?);
+    let one = read(0)?;
+    let other = read(1)?;
     let sorted_values = |batch: &RecordBatch, column: usize| {
         let values = Values::new(batch.column(column)).ok()?;
         let rows = 0..one.num_rows().min(other.num_rows());
@@ -102,7 +104,8 @@ fn is_conversion(dataset: &Dataset, files: [&DatasetFile; 2]) -> Option<bool> {
         Some(strings)
     };
     // Columns with one value agree in unrelated files too, so they cannot outvote a difference.
-    let (mut varied_count, mut different_count) = (0, 0);
+    let mut varied_count = 0;
+    let mut different_count = 0;
     for column in 0..columns.len() {
         let values = sorted_values(&one, column)?;
         if values != sorted_values(&other, column)? {

@@ -17,7 +17,8 @@ const SEPARATORS: [char; 6] = [' ', '-', '–', '—', '_', '.'];
 pub fn is_named_as_copy(name: &str, original: &str) -> bool {
     let name = name.to_lowercase();
     let original = original.to_lowercase();
-    let (own, other) = (components(&name), components(&original));
+    let own = components(&name);
+    let other = components(&original);
     let shared_count = own.iter().zip(&other).take_while(|(one, two)| one == two).count();
     let own = &own[shared_count..];
     let other = &other[shared_count..];

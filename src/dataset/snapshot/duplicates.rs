@@ -4,6 +4,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::sync::Arc;
 
 use swath_common::error::Result;
+use swath_common::units::BOM_BYTES;
 use swath_formats::FileLayout;
 use swath_formats::source_file::SourceFile;
 
@@ -111,11 +112,10 @@ pub(crate) fn same_content(a: &Arc<SourceFile>, b: &Arc<SourceFile>) -> bool {
 
 /// Whether two files differ at most in carriage returns and a byte order mark.
 pub(super) fn have_equal_lines(one: &Arc<SourceFile>, other: &Arc<SourceFile>) -> bool {
-    const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
     let open = |file: &Arc<SourceFile>| {
         let mut reader = BufReader::new(file.read_all().ok()?);
-        if reader.fill_buf().ok()?.starts_with(BYTE_ORDER_MARK) {
-            reader.consume(BYTE_ORDER_MARK.len());
+        if reader.fill_buf().ok()?.starts_with(BOM_BYTES) {
+            reader.consume(BOM_BYTES.len());
         }
         Some(reader.bytes().filter(|byte: &io::Result<u8>| !matches!(byte, Ok(b'\r'))))
     };

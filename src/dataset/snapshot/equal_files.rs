@@ -52,7 +52,9 @@ pub(crate) fn compare_files(
     let mut fingerprints = vec![None; files.len()];
     let mut keyed = Vec::new();
     for ((idx, _), print) in suspects.into_iter().zip(prints.into_iter().map(Option::flatten)) {
-        fingerprints[idx] = print.filter(|_| files[idx].as_object().is_none());
+        if files[idx].as_object().is_none() {
+            fingerprints[idx] = print;
+        }
         keyed.extend(print.map(|print| ((length_key(idx), print), idx)));
     }
     let are_equal = |one: usize, other: usize| match known {

@@ -10,6 +10,7 @@ use serde::de::{Error as _, IgnoredAny, SeqAccess, Visitor};
 use serde_json::Deserializer;
 use serde_json::value::RawValue;
 use swath_common::error::{Error, ErrorCode, Place, Result};
+use swath_common::units::BOM_BYTES;
 use swath_formats::compression::Compression;
 use swath_formats::source_file::SourceFile;
 
@@ -21,7 +22,6 @@ const HEAD_LEN_BYTES: u64 = 1 << 20;
 const BATCH_LEN_BYTES: usize = 8 << 20;
 /// ... or this many values.
 const BATCH_ROWS_MAX: usize = 8192;
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// How a file holds its values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,8 +61,8 @@ pub(super) fn read_values(
     let mut reader = compression.decode(file.read_all()?).map_err(io_error)?;
     let mut head = Vec::new();
     reader.by_ref().take(HEAD_LEN_BYTES).read_to_end(&mut head).map_err(io_error)?;
-    if head.starts_with(BYTE_ORDER_MARK) {
-        head.drain(..BYTE_ORDER_MARK.len());
+    if head.starts_with(BOM_BYTES) {
+        head.drain(..BOM_BYTES.len());
     }
     let is_array = framing == Framing::Array || framing == Framing::Detect && is_one_array(&head);
     let reader = BufReader::new(Cursor::new(head).chain(reader));

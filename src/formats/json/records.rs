@@ -11,6 +11,7 @@ use std::io::Read;
 
 use serde::{Deserialize, Serialize};
 use swath_common::error::{Error, Place, Result};
+use swath_common::units::BOM_BYTES;
 
 pub(super) use self::errors::excerpt;
 use super::tokenizer::{Kind, Problem, SyntaxError, Tape, Value};
@@ -23,7 +24,6 @@ const FIRST_LEN_BYTES: usize = 16 * 1024;
 const LOOKAHEAD_LEN_BYTES: usize = 1024;
 /// Precedes each record of a JSON text sequence (RFC 7464).
 const RECORD_SEPARATOR: u8 = 0x1e;
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// What surrounds a position between records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -268,8 +268,8 @@ impl Records {
                     match (self.unread(), state) {
                         (_, State::AfterElement) => return Err(self.missing_comma_error()),
                         // Concatenated files have a mark before each part.
-                        (text, _) if text.starts_with(BYTE_ORDER_MARK) => {
-                            self.start += BYTE_ORDER_MARK.len() - 1;
+                        (text, _) if text.starts_with(BOM_BYTES) => {
+                            self.start += BOM_BYTES.len() - 1;
                         }
                         (text, State::Outside) if opens_array(text) && !self.holds_values() => {
                             self.state = State::BeforeElement;

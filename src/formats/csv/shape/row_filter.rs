@@ -4,12 +4,11 @@
 //! so every task of a scan, and every later sample, skips the same rows.
 
 use serde::{Deserialize, Serialize};
+use swath_common::units::BOM_BYTES;
 
 use super::{quote_record, trim_line_ending};
 use crate::csv::dialect::Dialect;
 use crate::csv::sniff::sample::Record;
-
-const BOM: &[u8] = b"\xef\xbb\xbf";
 
 /// The rules for the rows of one file. The default skips nothing.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -147,8 +146,8 @@ impl RowFilter {
     fn classify_text(&self, record: &[u8]) -> Option<Skipped> {
         let line = trim_line_ending(record);
         // Concatenated files keep their byte order marks.
-        let is_marked = line.first() == BOM.first() && line.starts_with(BOM);
-        let unmarked = if is_marked { &line[BOM.len()..] } else { line };
+        let is_marked = line.first() == BOM_BYTES.first() && line.starts_with(BOM_BYTES);
+        let unmarked = if is_marked { &line[BOM_BYTES.len()..] } else { line };
         if self.header_lines.iter().any(|header| header == unmarked) {
             return Some(Skipped::RepeatedHeader);
         }
@@ -181,7 +180,7 @@ impl QuickFilter {
         for line in &filter.header_lines {
             if let Some(first) = line.first() {
                 allow(*first, line.len(), line.len());
-                allow(BOM[0], line.len(), line.len() + BOM.len());
+                allow(BOM_BYTES[0], line.len(), line.len() + BOM_BYTES.len());
             }
         }
         if let Some(rule) = &filter.empty_rows {
@@ -190,7 +189,7 @@ impl QuickFilter {
         let mut second_bytes = Box::new([false; 256]);
         let of_headers = filter.header_lines.iter().filter_map(|line| line.get(1));
         let of_empty = filter.empty_rows.iter().flat_map(|it| it.bytes.iter().chain(&it.quote));
-        for byte in of_headers.chain(of_empty).copied().chain([BOM[1], b'\r', b'\n']) {
+        for byte in of_headers.chain(of_empty).copied().chain([BOM_BYTES[1], b'\r', b'\n']) {
             second_bytes[usize::from(byte)] = true;
         }
         QuickFilter { filter: filter.for_range(0, 0), lengths, second_bytes }

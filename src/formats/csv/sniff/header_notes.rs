@@ -9,8 +9,7 @@ use super::header::{has_only_names, judge_years, may_be_header, may_be_value};
 use super::sample::{Record, is_text, is_text_value, values_of};
 use super::votes::Votes;
 use crate::csv::reader::shorten;
-use crate::csv::shape::COLUMN_NAMES;
-use crate::csv::shape::{Excerpt, is_mostly_typed};
+use crate::csv::shape::{COLUMN_NAMES, Excerpt, is_mostly_typed};
 use crate::text::type_inference::Evidence;
 
 /// A remark on how the first record was read, with the option for the other reading.

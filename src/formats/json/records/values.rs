@@ -4,8 +4,9 @@
 //! later lines remains a file of objects.
 
 use swath_common::error::Result;
+use swath_common::units::BOM_BYTES;
 
-use super::{BYTE_ORDER_MARK, Records, State};
+use super::{Records, State};
 use crate::json::tokenizer::{Problem, Tape};
 
 /// The start of a file that decides. A longer array is taken to be the whole file.
@@ -40,7 +41,7 @@ impl Records {
 }
 
 fn content_of(text: &[u8]) -> &[u8] {
-    text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text).trim_ascii_start()
+    text.strip_prefix(BOM_BYTES).unwrap_or(text).trim_ascii_start()
 }
 
 /// Whether the text starts with an object, an empty array or an array of objects.
