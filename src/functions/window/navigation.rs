@@ -3,17 +3,11 @@
 //! DataFusion 55 keeps IGNORE NULLS and the reversal of a call in private fields, which it neither
 //! exposes nor serializes. Here they are part of the function, so that the kernels of our window
 //! operator and the executors of a cluster see them.
-//!
-//! The wrapper also avoids three defects. The evaluator of `lead` stops at NULLs that it should
-//! ignore, so a `lag` with IGNORE NULLS is never reversed. It loses rows after a NULL while it
-//! streams, so it gets the whole partition. And a LIMIT is pushed below a `lag` with a negative
-//! offset, which then does not see the rows that it needs.
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::datatypes::{DataType, FieldRef};
-use datafusion::common::{Result, ScalarValue};
+use datafusion::common::Result;
 use datafusion::functions_window::lead_lag::{lag_udwf, lead_udwf};
 use datafusion::functions_window::nth_value::{first_value_udwf, last_value_udwf, nth_value_udwf};
 use datafusion::logical_expr::function::{
@@ -24,7 +18,6 @@ use datafusion::logical_expr::{
     WindowUDFImpl,
 };
 use datafusion::physical_expr::PhysicalExpr;
-use datafusion::physical_expr::expressions::Literal;
 use datafusion::prelude::SessionContext;
 use serde::{Deserialize, Serialize};
 
@@ -59,10 +52,6 @@ impl Navigation {
     pub fn with_options(&self, options: Options) -> Arc<WindowUDF> {
         Arc::new(Navigation { inner: Arc::clone(&self.inner), options }.into())
     }
-
-    fn is_shift(&self) -> bool {
-        self.inner == lag_udwf() || self.inner == lead_udwf()
-    }
 }
 
 impl WindowUDFImpl for Navigation {
@@ -83,21 +72,17 @@ impl WindowUDFImpl for Navigation {
         if ignores_nulls && self.inner == last_value_udwf() {
             return Ok(Box::new(LastValid::default()));
         }
-        let evaluator = self.inner.partition_evaluator_factory(PartitionEvaluatorArgs::new(
+        self.inner.partition_evaluator_factory(PartitionEvaluatorArgs::new(
             args.input_exprs(),
             args.input_fields(),
             self.options.is_reversed,
             ignores_nulls,
-        ))?;
-        if ignores_nulls && self.is_shift() && !evaluator.is_causal() {
-            return Ok(Box::new(WholePartition(evaluator)));
-        }
-        Ok(evaluator)
+        ))
     }
 
     fn reverse_expr(&self) -> ReversedUDWF {
         match self.inner.reverse_expr() {
-            ReversedUDWF::Reversed(inner) if !(self.options.ignores_nulls && self.is_shift()) => {
+            ReversedUDWF::Reversed(inner) => {
                 let options = Options { is_reversed: !self.options.is_reversed, ..self.options };
                 ReversedUDWF::Reversed(Arc::new(Navigation { inner, options }.into()))
             }
@@ -106,23 +91,6 @@ impl WindowUDFImpl for Navigation {
     }
 
     fn limit_effect(&self, args: &[Arc<dyn PhysicalExpr>]) -> LimitEffect {
-        let is_plain = |offset: &Arc<dyn PhysicalExpr>| {
-            let value = offset.downcast_ref::<Literal>().map(Literal::value);
-            matches!(value, Some(ScalarValue::Int64(Some(0..))))
-        };
-        match args.get(1).is_none_or(is_plain) {
-            true => self.inner.inner().limit_effect(args),
-            false => LimitEffect::Unknown,
-        }
-    }
-}
-
-/// An evaluator that does not offer to stream.
-#[derive(Debug)]
-struct WholePartition(Box<dyn PartitionEvaluator>);
-
-impl PartitionEvaluator for WholePartition {
-    fn evaluate_all(&mut self, values: &[ArrayRef], row_count: usize) -> Result<ArrayRef> {
-        self.0.evaluate_all(values, row_count)
+        self.inner.inner().limit_effect(args)
     }
 }

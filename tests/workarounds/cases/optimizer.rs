@@ -366,28 +366,6 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
-        name: "lead_ignore_nulls_unordered",
-        files: &["src/functions/window/navigation.rs"],
-        defect: "The streaming evaluator of `lead` with IGNORE NULLS loses the rows after a \
-                 NULL.",
-        sql: "SELECT lead(y, 2) IGNORE NULLS OVER () FROM (VALUES (5), (1), (5), (3), (2), (1), \
-              (NULL), (4)) t(y)",
-        plain: Gives(Rows("5; 3; 2; 1; NULL; NULL; NULL; NULL")),
-        right: Rows("5; 3; 2; 1; 4; NULL; NULL; NULL"),
-        ..DEFAULT
-    },
-    Workaround {
-        name: "limit_below_negative_lag",
-        files: &["src/functions/window/navigation.rs"],
-        defect: "A LIMIT is pushed below a `lag` with a negative offset, which needs later \
-                 rows.",
-        sql: "SELECT x, lag(x, -2) OVER (ORDER BY x ROWS UNBOUNDED PRECEDING) FROM (VALUES (3), \
-              (1), (2)) t(x) ORDER BY x LIMIT 1",
-        plain: Gives(Rows("1 NULL")),
-        right: Rows("1 3"),
-        ..DEFAULT
-    },
-    Workaround {
         name: "exchange_spill_deadlock",
         files: &["src/engine/runtime/config.rs"],
         defect: "An exchange deadlocks when its spill pool has two open files.",

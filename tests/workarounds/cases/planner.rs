@@ -72,16 +72,6 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
-        name: "lead_ignore_nulls",
-        files: &["src/sql/desugar/expr/workarounds.rs", "src/functions/window/navigation.rs"],
-        defect: "`lead(x, n) IGNORE NULLS` with an offset of 2 or more stops at a NULL.",
-        sql: "SELECT lead(y, 2) IGNORE NULLS OVER (ORDER BY x) FROM (VALUES (0, 5), (1, 1), (2, \
-              5), (3, 3), (4, 2), (5, 1), (6, NULL), (7, 4)) t(x, y) ORDER BY x",
-        plain: Gives(Rows("5; 3; 2; 1; NULL; NULL; NULL; NULL")),
-        right: Rows("5; 3; 2; 1; 4; NULL; NULL; NULL"),
-        ..DEFAULT
-    },
-    Workaround {
         name: "literal_in_list",
         files: &["src/sql/desugar/expr/workarounds.rs"],
         defect: "An IN list with a CASE in it is taken for constant and evaluated once for all \

@@ -128,8 +128,7 @@ fn rewrite_call(function: &Function, functions: Functions<'_>) -> Option<Expr> {
             nested::rewrite_indexed_lambda(function)
         }
         "lag" | "lead" => workarounds::shift_without_offset(function)
-            .or_else(|| window::rewrite_computed_default(function))
-            .or_else(|| workarounds::ignore_nulls_as_lag(function)),
+            .or_else(|| window::rewrite_computed_default(function)),
         _ => window::rewrite_sliding_bool_aggregate(function)
             .or_else(|| workarounds::sort_distinct_aggregate(function)),
     }

@@ -6,7 +6,6 @@ use datafusion::sql::sqlparser::ast::{
 };
 use swath_common::error::Result;
 
-use super::workarounds::ignore_nulls_as_lag;
 use crate::ast::build;
 use crate::ast::inspect::{ignores_nulls, only_arg, positional_args};
 use crate::ast::window_call::{WindowCall, classify_window_call};
@@ -46,7 +45,7 @@ pub(super) fn rewrite_computed_default(function: &Function) -> Option<Expr> {
         // The result is NULL only where there is no such row, unless the offset is 0.
         let found =
             Function { null_treatment: Some(NullTreatment::IgnoreNulls), ..shifted(value.clone()) };
-        let found = ignore_nulls_as_lag(&found).unwrap_or(Expr::Function(found));
+        let found = Expr::Function(found);
         let moves = build::binary(offset.clone(), BinaryOperator::NotEq, build::number(0));
         return Some(build::call(
             "coalesce",

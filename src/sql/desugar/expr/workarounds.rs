@@ -4,12 +4,12 @@
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr,
-    FunctionArgumentClause, FunctionArguments, OrderByExpr, UnaryOperator, Value, WindowType,
+    FunctionArgumentClause, FunctionArguments, OrderByExpr, Value,
 };
 use swath_common::error::{Error, ErrorCode, Result};
 
 use crate::ast::build::{self, nested};
-use crate::ast::inspect::{ignores_nulls, is_called, positional_args};
+use crate::ast::inspect::positional_args;
 use crate::desugar::Functions;
 
 /// Rejects aggregate clauses on a function that is not an aggregate, because the planner silently
@@ -63,33 +63,6 @@ pub(super) fn shift_without_offset(function: &Function) -> Option<Expr> {
     };
     let call = build::function("lag", [value, build::number(0)]);
     Some(Expr::Function(Function { over: Some(function.over.clone()?), ..call }))
-}
-
-/// `lag` or `lead` with an offset and IGNORE NULLS, as a `lag` that only looks backward.
-///
-/// DataFusion (55) stops at a NULL when it looks forward.
-pub(super) fn ignore_nulls_as_lag(function: &Function) -> Option<Expr> {
-    let mut lag = Some(function).filter(|function| ignores_nulls(function))?.clone();
-    let FunctionArguments::List(list) = &mut lag.args else { return None };
-    let FunctionArg::Unnamed(FunctionArgExpr::Expr(offset)) = list.args.get_mut(1)? else {
-        return None;
-    };
-    let mut looks_forward = is_called(function, "lead");
-    if let Expr::UnaryOp { op: UnaryOperator::Minus, expr } = offset {
-        *offset = expr.as_ref().clone();
-        looks_forward = !looks_forward;
-    }
-    let Some(WindowType::WindowSpec(window)) = &mut lag.over else { return None };
-    // Without keys there is no order to reverse.
-    if window.order_by.is_empty() {
-        return None;
-    }
-    for key in window.order_by.iter_mut().filter(|_| looks_forward) {
-        key.options.asc = Some(!key.options.asc.unwrap_or(true));
-        key.options.nulls_first = Some(!key.options.nulls_first.unwrap_or(false));
-    }
-    lag.name = build::object_name("lag");
-    Some(Expr::Function(lag))
 }
 
 /// `5 IN (x, 7)` as `5 = x OR 5 = 7`: DataFusion (55) compares a literal only with the first row.
