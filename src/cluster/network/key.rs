@@ -180,9 +180,11 @@ fn read_error(path: &Path, error: &io::Error) -> Error {
         .hint("to generate one: swath cluster key FILE; all processes must use the same key")
 }
 
+/// Each connection signs and verifies, which is far slower with rcgen's default curve, P-384.
 fn generate() -> Result<String, rcgen::Error> {
-    let generated = rcgen::generate_simple_self_signed([SERVER_NAME.to_string()])?;
-    Ok(generated.cert.pem() + &generated.signing_key.serialize_pem())
+    let pair = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+    let parameters = rcgen::CertificateParams::new([SERVER_NAME.to_string()])?;
+    Ok(parameters.self_signed(&pair)?.pem() + &pair.serialize_pem())
 }
 
 /// The file appears whole or not at all, and never replaces another.
