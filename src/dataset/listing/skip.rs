@@ -132,7 +132,8 @@ const TOOL_DIRECTORIES: &str = ".dvc .git .github .hg .hoodie .idea .mypy_cache 
     .ruff_cache .svn .venv .vscode __MACOSX __pycache__ _delta_log _spark_metadata";
 
 fn is_in(words: &str, word: &str) -> bool {
-    words.split(' ').any(|known| known == word)
+    // The search is much faster than the split, and rules out most words.
+    words.contains(word) && words.split(' ').any(|known| known == word)
 }
 
 /// The last component of a path.

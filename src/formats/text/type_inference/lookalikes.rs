@@ -8,7 +8,7 @@ use swath_common::values::parse::{
     Features, FormattedNumber, Notation, SignedNumber, is_null_word, parse_fields,
 };
 
-use super::STRINGS_PARSED_MAX;
+use super::{STRINGS_PARSED_MAX, WORDS_MAX};
 
 /// Formats of dates that have no day, or whose century would be a guess.
 const FORMATS: [&str; 7] = ["%b %Y", "%B %Y", "%b-%Y", "%b-%y", "%m/%Y", "%m/%d/%y", "%d/%m/%y"];
@@ -57,13 +57,22 @@ impl Lookalikes {
         } else if self.is_mostly_words() {
             self.word_count += 1;
         } else if !self.observe_formatted(text) && !self.observe_date(text) {
-            let is_code = text.bytes().all(|byte| byte.is_ascii_alphanumeric())
-                && text.bytes().any(|byte| byte.is_ascii_digit());
-            let mix = |hash: u32, byte: u8| hash.wrapping_mul(31).wrapping_add(u32::from(byte));
-            self.word_count += 1;
-            self.word_widths |= if is_code { width_bit(text.len()) } else { NO_CODE };
-            self.word_hashes |= 1_u64 << (text.bytes().take(32).fold(0, mix) % 61);
+            self.observe_word(text);
         }
+    }
+
+    /// Observes a string that is known to be neither a number nor a date, nor to stand for NULL.
+    pub(super) fn observe_word(&mut self, text: &str) {
+        self.word_count += 1;
+        // After a few different words, no further one changes the order of the column.
+        if self.word_widths & NO_CODE != 0 && self.word_hashes.count_ones() as usize > WORDS_MAX {
+            return;
+        }
+        let is_code = text.bytes().all(|byte| byte.is_ascii_alphanumeric())
+            && text.bytes().any(|byte| byte.is_ascii_digit());
+        let mix = |hash: u32, byte: u8| hash.wrapping_mul(31).wrapping_add(u32::from(byte));
+        self.word_widths |= if is_code { width_bit(text.len()) } else { NO_CODE };
+        self.word_hashes |= 1_u64 << (text.bytes().take(32).fold(0, mix) % 61);
     }
 
     fn is_mostly_words(&self) -> bool {

@@ -280,7 +280,7 @@ impl Evidence {
         if !has_formats && !notation.has_number_formatting() && parse::starts_with_plain_word(text)
         {
             self.string_count += 1;
-            self.lookalikes.observe(text);
+            self.lookalikes.observe_word(text);
             return self.observe_word(text);
         }
         let trimmed = text.trim_matches(' ');
