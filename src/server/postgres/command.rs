@@ -6,7 +6,7 @@ use swath_engine::IsolationLevel;
 use super::copy::{self, CopyFormat, CopyIn};
 use super::query::{Query, Script};
 use super::settings;
-use super::tokens::Tokens;
+use super::tokens::{Tokens, check_name};
 use super::transaction::{TransactionCommand, TransactionModes};
 use crate::error::{ClientError, Result};
 
@@ -59,6 +59,11 @@ impl Command {
                 "declare" => parse_declare,
                 "fetch" | "move" | "close" => |tokens, _| parse_cursor(tokens),
                 "deallocate" => parse_deallocate,
+                // The engine runs it.
+                "prepare" => |tokens, _| {
+                    tokens.advance();
+                    check_name(&tokens.advance().to_string()).map(|()| None)
+                },
                 "copy" => copy::parse,
                 // It would bypass the connection's `search_path`.
                 "use" => |_, _| {

@@ -8,6 +8,7 @@
 //!
 //! This step only rewrites the syntax tree; it opens no file.
 
+use std::collections::HashSet;
 use std::ops::ControlFlow;
 use std::path::{MAIN_SEPARATOR, Path};
 use std::sync::LazyLock;
@@ -17,7 +18,8 @@ use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, DataType as SqlType, Expr, FunctionArg, FunctionArgExpr, Ident,
     ObjectName, ObjectNamePart, Query, TableFactor, UnaryOperator, Value, VisitorMut,
 };
-use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_common::units::format_count;
 pub(crate) use swath_dataset::options::READ_WITH_DUCKDB_NAMES;
 use swath_dataset::options::{OptionValue, ParseType, ReadOptions};
 use swath_dataset::table_functions::listed::{ListedFunction, SHEETS};
@@ -32,7 +34,9 @@ use crate::desugar::derived_tables;
 use crate::parser::markers::{NESTED_STATEMENT, PREFIX, is_marker};
 use crate::parser::parse;
 use crate::statement::Statement;
-use crate::statement::table_names::{CteScopes, other_schema, qualify_references, visit_tables};
+use crate::statement::table_names::{
+    CteScopes, change_references, other_schema, qualify_references, visit_tables,
+};
 
 /// Whether `table` replaces a location, as `"__swath_1"` does.
 pub(crate) fn is_location_table(table: &TableReference) -> bool {
@@ -239,7 +243,6 @@ struct Binder<'a> {
     attached_names: Vec<Vec<Ident>>,
 }
 
-/// A statement that inlines more views than this is assumed to have a cycle of views.
 /// Limit (Queries): References to views in a statement, including those within views
 const VIEWS_MAX: usize = 1000;
 
@@ -275,7 +278,7 @@ impl Binder<'_> {
         let Some(mut query) = (self.context.view)(&lower)? else { return Ok(false) };
         self.views += 1;
         if self.views > VIEWS_MAX {
-            return Err(Error::sql(format!("view `{lower}` is defined in terms of itself")));
+            return Err(self.too_many_views(&lower));
         }
         let alias = alias.clone().unwrap_or_else(|| {
             build::alias_in_schema(build::name(ident.value.to_lowercase()), other_schema(name))
@@ -296,6 +299,24 @@ impl Binder<'_> {
         let (subquery, sample) = (Box::new(query), sample.take());
         *table = TableFactor::Derived { lateral: false, subquery, alias: Some(alias), sample };
         Ok(true)
+    }
+
+    /// A cycle of views exceeds the limit too.
+    fn too_many_views(&self, key: &str) -> Error {
+        let mut pending = vec![key.to_string()];
+        let mut visited = HashSet::new();
+        while let Some(name) = pending.pop() {
+            let Ok(Some(mut query)) = (self.context.view)(&name) else { continue };
+            let mut found = Vec::new();
+            change_references(&mut query, &mut |table, _| found.push(view_key(table)));
+            if found.iter().any(|table| table == key) {
+                return Error::sql(format!("view `{key}` is defined in terms of itself"));
+            }
+            pending.extend(found.into_iter().filter(|table| visited.insert(table.clone())));
+        }
+        let limit = format_count(VIEWS_MAX as u64);
+        Error::new(ErrorKind::Limit, format!("too many references to views (limit: {limit})"))
+            .hint("store the rows of an inner view with CREATE TABLE AS, or materialize it")
     }
 
     fn replace(&mut self, table: &mut TableFactor) -> Result<()> {
