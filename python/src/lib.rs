@@ -20,6 +20,7 @@ use pyo3::prelude::*;
 #[pymodule]
 fn _swath(module: &Bound<'_, PyModule>) -> PyResult<()> {
     command::configure_allocator();
+    swath::binding::isolate_sqlite_locks();
     module.add("__version__", env!("CARGO_PKG_VERSION"))?;
     module.add_class::<session::Handle>()?;
     module.add_class::<session::Registration>()?;

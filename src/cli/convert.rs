@@ -1,7 +1,9 @@
-//! `swath convert`: a COPY statement from the paths and the output flags.
+//! `swath convert`: a COPY statement from the paths and the output flags, or the export of a
+//! database.
 
 use std::ffi::OsStr;
 use std::path::Path;
+use std::sync::Arc;
 
 use clap::ValueHint;
 use swath_common::error::{Error, Result};
@@ -9,6 +11,8 @@ use swath_common::platform::paths::canonicalize;
 use swath_common::units::quote_literal;
 use swath_dataset::options::READ_ANY_FORMAT;
 use swath_formats::compression::Compression;
+use swath_formats::source_file::SourceFile;
+use swath_formats::sqlite;
 use swath_output::{OutputFormat, TableOptions};
 
 use super::args::Args;
@@ -18,11 +22,11 @@ use super::subcommands::{Expansion, to_list};
 #[command(
     override_usage = "swath convert [OPTIONS] <PATH>... <FILE>\n       \
                       swath convert [OPTIONS] <PATH>... -o <FILE>",
-    after_help = "Example:\n  swath convert jan.csv feb.csv mar.csv q1.parquet"
+    after_help = "Examples:\n  swath convert jan.csv feb.csv mar.csv q1.parquet\n  swath convert shop.sqlite lake/"
 )]
 pub(super) struct ConvertArgs {
     // With two arguments, clap would take a path before a flag for the last one.
-    /// Files, directories or URLs to read as one table, and then the file to write, whose extension sets the format
+    /// Files, directories or URLs to read as one table, and then the file to write, whose extension sets the format. A database and a directory export each table
     #[arg(value_name = "PATH", required = true, value_hint = ValueHint::AnyPath)]
     paths: Vec<String>,
 }
@@ -39,6 +43,12 @@ impl ConvertArgs {
             return Err(Error::usage("`swath convert` needs a file to write")
                 .hint("usage: swath convert PATH... FILE"));
         };
+        if let [source] = sources
+            && is_database(source)
+            && is_directory(target, args.format.is_some())
+        {
+            return Ok(export_database(source, target, args.format.as_deref()));
+        }
         let query = format_query(sources);
         if target == "-" || target == "/dev/stdout" {
             let format = Some(OutputFormat::Csv);
@@ -50,6 +60,34 @@ impl ConvertArgs {
         let target = quote_literal(target);
         Ok(Expansion::from_statement(format!("COPY ({query}) TO {target}{options}")))
     }
+}
+
+fn is_database(source: &str) -> bool {
+    let path = Path::new(source);
+    if let Ok(metadata) = path.metadata()
+        && sqlite::is_local_database(&Arc::new(SourceFile::local(source, path.into(), &metadata)))
+    {
+        return true;
+    }
+    let name = source.split('?').next().unwrap_or_default();
+    let extension = Compression::strip_extension(name).rsplit('.').next().unwrap_or_default();
+    ["postgresql://", "postgres://"].iter().any(|scheme| source.starts_with(scheme))
+        || !path.is_dir() && !name.contains('*') && sqlite::EXTENSIONS.contains(&extension)
+}
+
+/// With a format, a new name without an extension is that of a file.
+fn is_directory(target: &str, has_format: bool) -> bool {
+    let path = Path::new(target);
+    let is_new_name = path.extension().is_none() && !path.exists() && target != "-";
+    target.ends_with(std::path::is_separator) || path.is_dir() || is_new_name && !has_format
+}
+
+fn export_database(source: &str, target: &str, format_name: Option<&str>) -> Expansion {
+    let options = format_name.map_or_default(|name| format!(" (FORMAT {})", quote_literal(name)));
+    Expansion::from_statements(vec![
+        format!("ATTACH {} AS source", quote_literal(source)),
+        format!("EXPORT DATABASE source TO {}{options}", quote_literal(target)),
+    ])
 }
 
 fn format_query(sources: &[String]) -> String {

@@ -89,8 +89,8 @@ pub fn main(minimize_retained_memory: fn()) -> ExitCode {
 fn dispatch(minimize_retained_memory: fn()) -> ExitCode {
     // A panic is reported as an error of its statement, so the default message is not printed.
     std::panic::set_hook(Box::new(|_| {}));
-    #[cfg(feature = "cluster")]
-    swath_cluster::prefer_fast_key_exchange();
+    #[cfg(feature = "tls")]
+    swath_common::tls::install_provider();
     let kind = match invocation::parse(command_line::words()) {
         Ok(Invocation::General(args, task)) => {
             if args.memory.is_some() {

@@ -14,6 +14,7 @@ use swath_engine::Session;
 use swath_formats::compression::Compression;
 use swath_formats::source_file::SourceFile;
 use swath_formats::{InputFormat, database_error, sqlite};
+use swath_sql::locations::export::{LOAD_SCRIPT, SCHEMA_SCRIPT};
 use swath_sql::locations::sources::stem;
 use swath_storage::object_store::is_url;
 
@@ -112,14 +113,14 @@ impl Opener<'_> {
         let mut table = OpenedTable { name, location, parts: Vec::new(), failure: None };
         match created.map_err(Error::without_place) {
             Ok((_, notes)) if !notes.tagged(&NoteTag::Unrelated).is_empty() => {
-                table.parts = self.find_entries(path);
+                table.parts = several(self.find_entries(path));
             }
             Ok(_) => table.parts = self.find_sheets(path)?,
             Err(error) if !is_like_path(path) && !Path::new(path).exists() => {
                 return Err(as_invalid_statement(&error));
             }
             Err(error) => {
-                table.parts = self.find_entries(path);
+                table.parts = several(self.find_entries(path));
                 if table.parts.is_empty() || error.kind() == ErrorKind::Interrupted {
                     return Err(error);
                 }
@@ -132,19 +133,22 @@ impl Opener<'_> {
         Ok(table)
     }
 
-    /// The tables in a directory, if it has several.
+    /// The tables in a directory.
     fn find_entries(&self, path: &str) -> Vec<Part> {
         let Ok(directory) = std::path::absolute(path) else { return Vec::new() };
         let entries = self.session.tables_in(&directory).into_iter().filter_map(|(name, path)| {
             Some(Part { name, source: quote_literal(path.to_str()?), kind: PartKind::Entry })
         });
-        several(entries.collect())
+        entries.collect()
     }
 
-    /// The tables of an SQLite file. The file as a whole is none.
+    /// The tables of an SQLite file or of an export. The location as a whole is none.
     fn find_database_tables(&self, path: &str) -> Result<Vec<Part>> {
         let Ok(absolute) = std::path::absolute(path) else { return Ok(Vec::new()) };
         let Ok(metadata) = absolute.metadata() else { return Ok(Vec::new()) };
+        if [LOAD_SCRIPT, SCHEMA_SCRIPT].iter().all(|name| absolute.join(name).is_file()) {
+            return Ok(self.find_entries(path));
+        }
         let location = quote_literal(&absolute.to_string_lossy());
         let file =
             Arc::new(SourceFile::within(self.session.sandbox().clone(), path, absolute, &metadata));
@@ -152,8 +156,8 @@ impl Opener<'_> {
             return Ok(Vec::new());
         }
         let parts = sqlite::list_tables(&file)?.into_iter().map(|table| Part {
-            name: table.to_lowercase(),
-            source: format!("sqlite_scan({location}, {})", quote_literal(&table)),
+            name: table.name.to_lowercase(),
+            source: format!("sqlite_scan({location}, {})", quote_literal(&table.name)),
             kind: PartKind::DatabaseTable,
         });
         Ok(parts.collect())

@@ -121,7 +121,7 @@ impl Expansion {
         Expansion::from_statements(vec![sql])
     }
 
-    fn from_statements(statements: Vec<String>) -> Self {
+    pub(super) fn from_statements(statements: Vec<String>) -> Self {
         let generated = Generated { statement_count: statements.len(), ..Generated::default() };
         Expansion { statements, is_gathered: false, format: None, generated }
     }

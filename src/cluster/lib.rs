@@ -34,7 +34,6 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitio
 use datafusion::prelude::SessionConfig;
 pub use network::flight_actions::{Member, WriteAccess};
 pub use network::key::{Key, key_file_from_env};
-pub use network::tls::prefer_fast_key_exchange;
 use swath_exec::spill::LowMemoryMode;
 
 pub use self::client::{Cluster, JobClient};

@@ -35,6 +35,8 @@ pub mod string_view;
 pub mod table_words;
 pub mod terminal;
 pub mod time_zone;
+#[cfg(feature = "tls")]
+pub mod tls;
 pub mod traverse;
 pub mod units;
 pub mod values;

@@ -85,6 +85,8 @@ pub struct Dataset {
     pub notes: Notes,
     /// Parquet files that are being read.
     pub in_flight: InFlight,
+    /// The transactions in which its SQLite files are read.
+    pub sqlite: swath_formats::sqlite::Scope,
     /// Stores the zone maps that scans build.
     pub cache: Option<MetadataCache>,
     /// Caches columns that are read more than once.
@@ -184,6 +186,11 @@ impl Dataset {
             request.selection.list_all_directories(request.id);
             request.notes.restore(&checkpoint);
         }
+    }
+
+    /// The table or view that is read, if its files are SQLite databases.
+    pub fn sqlite_table(&self) -> Option<&swath_formats::sqlite::SqliteLayout> {
+        self.files.iter().find_map(|file| file.layout.as_deref().ok())?.sqlite()
     }
 
     /// The columns whose type depends on all their quoted numbers, if a pass is affordable.

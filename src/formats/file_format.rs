@@ -149,4 +149,8 @@ pub struct FilePart<'a> {
     pub row_group: Option<usize>,
     /// Collects a zone map of the rows that are read.
     pub zone_map_builder: Option<&'a Arc<ZoneMapBuilder>>,
+    /// The statement that reads it, for an SQLite file.
+    pub scope: Option<&'a crate::sqlite::Scope>,
+    /// Whether it is the only file of its dataset.
+    pub is_alone: bool,
 }

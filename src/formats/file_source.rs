@@ -45,6 +45,7 @@ use super::file_bundle::FileBundle;
 use super::parquet::{Footer, RowGroup};
 use super::prefetch::{Prefetcher, SharedExtents};
 use super::source_file::SourceFile;
+use super::sqlite::Scope;
 use super::{FileLayout, FilePart, ReadRequest, Wanted};
 
 /// The name of the metric for bytes read, as in DataFusion.
@@ -160,6 +161,7 @@ pub struct RowSource {
     predicate: Option<Arc<dyn PhysicalExpr>>,
     columns: Option<ColumnCache>,
     extents: SharedExtents,
+    scope: Scope,
 }
 
 impl RowSource {
@@ -186,6 +188,7 @@ impl RowSource {
             predicate: None,
             columns: None,
             extents: SharedExtents::default(),
+            scope: Scope::default(),
         }
     }
 
@@ -193,6 +196,12 @@ impl RowSource {
     #[must_use]
     pub fn with_column_cache(self, columns: Option<ColumnCache>) -> Self {
         RowSource { columns, ..self }
+    }
+
+    /// Sets the statement in whose transactions SQLite files are read.
+    #[must_use]
+    pub fn with_scope(self, scope: Scope) -> Self {
+        RowSource { scope, ..self }
     }
 
     /// Returns a copy that reports to other notes.
@@ -244,6 +253,7 @@ impl RowSource {
             label: _,
             columns: _,
             extents: _,
+            scope: _,
         } = self;
         format!("{wanted:?} {on_error:?} {:?}", rejects.row_count_max())
     }
@@ -286,7 +296,12 @@ impl FileSource for RowSource {
             RowOpener::new(self.request()?, self.predicate.clone(), partition_columns, read);
         let prefetcher = Prefetcher::new(&self.extents, base_config, partition);
         let prefetcher = prefetcher.map(|prefetcher| Arc::new(Mutex::new(prefetcher)));
-        let opener = Arc::new(RowOpener { columns: self.columns.clone(), prefetcher, ..opener });
+        let opener = Arc::new(RowOpener {
+            columns: self.columns.clone(),
+            prefetcher,
+            scope: self.scope.clone(),
+            ..opener
+        });
         let file_schema = self.table_schema.file_schema();
         let inner = ProjectionOpener::try_new(self.projection.clone(), opener, file_schema)?;
         let opener = DeclaredSchemaOpener { inner, schema: base_config.projected_schema()? };
@@ -401,6 +416,7 @@ struct RowOpener {
     varying: Option<(Arc<dyn PhysicalExpr>, Fields)>,
     columns: Option<ColumnCache>,
     prefetcher: Option<Arc<Mutex<Prefetcher>>>,
+    scope: Scope,
 }
 
 impl RowOpener {
@@ -424,6 +440,7 @@ impl RowOpener {
                 varying,
                 columns: None,
                 prefetcher: None,
+                scope: Scope::default(),
             };
         }
         // The reader cannot use a predicate on columns that it does not decode.
@@ -435,6 +452,7 @@ impl RowOpener {
             varying: None,
             columns: None,
             prefetcher: None,
+            scope: Scope::default(),
         }
     }
 
@@ -458,6 +476,7 @@ impl FileOpener for RowOpener {
         let plan = FilePlan::from_file(&file)?.clone();
         let request = self.request_for(&file)?;
         let (read, prefetcher) = (self.read.clone(), self.prefetcher.clone());
+        let scope = self.scope.clone();
         let cache_request =
             self.columns.as_ref().and_then(|columns| columns.cache_request(&plan, &request));
         Ok(Box::pin(async move {
@@ -488,6 +507,8 @@ impl FileOpener for RowOpener {
                     split: plan.split.as_ref(),
                     row_group: plan.row_group.map(|group| group.idx),
                     zone_map_builder: plan.zone_map_builder.as_ref(),
+                    scope: Some(&scope),
+                    is_alone: plan.dataset_file_count == 1,
                 };
                 plan.layout.open(&plan.file, part, request)
             };

@@ -171,8 +171,8 @@ pub enum FormatDetails {
     Csv(CsvLayout),
     /// The shapes of the columns and the positions at which the file can be split.
     Json(JsonLayout),
-    /// The name of the table.
-    Sqlite(String),
+    /// The table, and how it stores dates.
+    Sqlite(sqlite::SqliteLayout),
     /// The schema, which is never serialized. Skipped variants must come last, because postcard
     /// numbers only the others when it deserializes.
     #[serde(skip)]
@@ -192,6 +192,14 @@ impl FileLayout {
     pub fn json(&self) -> Option<&JsonLayout> {
         match &self.details {
             FormatDetails::Json(json) => Some(json),
+            _ => None,
+        }
+    }
+
+    /// The table, if this is an SQLite file.
+    pub fn sqlite(&self) -> Option<&sqlite::SqliteLayout> {
+        match &self.details {
+            FormatDetails::Sqlite(table) => Some(table),
             _ => None,
         }
     }
@@ -225,7 +233,7 @@ impl FileLayout {
             FormatDetails::Csv(csv) => format!("{csv:?}"),
             FormatDetails::Excel(sheet) => format!("{sheet:?}"),
             FormatDetails::Json(json) => json.reading_key(),
-            FormatDetails::Sqlite(table) => table.clone(),
+            FormatDetails::Sqlite(table) => format!("{table:?}"),
             FormatDetails::Parquet(ParquetLayout { view: Some(view), .. }) => view.key(),
             FormatDetails::Typed(_) | FormatDetails::Parquet(_) => String::new(),
         }

@@ -2,7 +2,8 @@
 //!
 //! The copies of a plan are optimized separately and run on different tasks, so their operators
 //! receive rows in different orders. A plan is repeatable if no node depends on that order or calls
-//! a volatile function. Unknown nodes, aggregates and window functions are not repeatable.
+//! a volatile function. Unknown nodes, aggregates and window functions are not repeatable, and
+//! neither are the views and queries that another database evaluates.
 //!
 //! A rewrite that reads a plan twice must copy the result of [`make_repeatable`].
 
@@ -13,7 +14,7 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::logical_expr::expr::{AggregateFunction, WindowFunction};
 use datafusion::logical_expr::{
-    Distinct, Expr, LogicalPlan, SortExpr, WindowFrameUnits, WindowFunctionDefinition,
+    Distinct, Expr, LogicalPlan, SortExpr, TableType, WindowFrameUnits, WindowFunctionDefinition,
 };
 use swath_common::traverse::TraverseSubqueries;
 use swath_common::units::HIDDEN;
@@ -51,6 +52,16 @@ pub fn is_repeatable(plan: &LogicalPlan) -> bool {
 /// spells alike are meant to differ, so they must not be merged.
 pub fn is_volatile(plan: &LogicalPlan) -> bool {
     any_node(plan, has_volatile_call).unwrap_or(true)
+}
+
+/// Whether each mention of a plan needs an evaluation of its own.
+pub fn varies_by_mention(plan: &LogicalPlan) -> bool {
+    any_node(plan, |node| Ok(is_foreign_view(node) || has_volatile_call(node)?)).unwrap_or(true)
+}
+
+/// Our own views are inlined. The functions that those of another database call are not known.
+fn is_foreign_view(node: &LogicalPlan) -> bool {
+    matches!(node, LogicalPlan::TableScan(scan) if scan.source.table_type() == TableType::View)
 }
 
 /// Whether a plan has a call such as `nextval`, which must run even if its result is not needed.
@@ -133,7 +144,10 @@ fn mark_as_shared(plan: LogicalPlan, id: usize) -> Result<LogicalPlan> {
 
 /// Whether one node may return different rows for the same rows of its inputs.
 fn may_vary(node: &LogicalPlan) -> Result<bool> {
-    Ok(depends_on_row_order(node) || accumulates_floats(node) || has_volatile_call(node)?)
+    Ok(depends_on_row_order(node)
+        || accumulates_floats(node)
+        || is_foreign_view(node)
+        || has_volatile_call(node)?)
 }
 
 fn has_volatile_call(node: &LogicalPlan) -> Result<bool> {

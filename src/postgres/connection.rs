@@ -1,85 +1,93 @@
-//! A connection in a read-only transaction. Dropping it stops whatever the server does for it.
+//! A connection to a server. Dropping it stops whatever the server does for it.
+//!
+//! The task that waits for a response also reads the socket. A task of its own for that would hand
+//! over every 8 KiB, which costs a context switch each time.
 
 use std::fmt::Write;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
 
-use datafusion::common::runtime::SpawnedTask;
-use swath_common::error::{Error, ErrorCode, Result};
-use tokio_postgres::Client;
-use tokio_postgres::config::SslMode;
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt};
+use swath_common::error::{Error, ErrorCode};
 use tokio_postgres::error::SqlState;
+use tokio_postgres::types::{ToSql, Type};
+use tokio_postgres::{Client, Config, CopyOutStream, Row, Statement};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::parameters::Server;
-use super::tls;
 
-/// The settings make the text of a value exact, and independent of the user's preferences. A scan
-/// that begins in the middle of a table would give its rows in another order each time.
-const BEGIN: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY;
-    SET LOCAL DateStyle = 'ISO'; SET LOCAL IntervalStyle = 'postgres';
-    SET LOCAL extra_float_digits = 3; SET LOCAL bytea_output = 'hex';
-    SET LOCAL synchronize_seqscans = off; SET LOCAL idle_in_transaction_session_timeout = 0";
-/// A process may end before its request to cancel is sent. Servers before version 14, and those on
-/// Windows, reject this.
-const WATCH_CLIENT: &str = "SET client_connection_check_interval = 1000";
+type Response<T> = Result<T, tokio_postgres::Error>;
+
+/// One address of a server, and how to log in there.
+pub(crate) struct Route {
+    pub(crate) server: Server,
+    pub(crate) config: Config,
+    pub(crate) tls: MakeRustlsConnect,
+}
 
 pub(crate) struct Connection {
-    pub(crate) client: Client,
-    pub(crate) server: Server,
-    /// Whether the server may be working on a query.
-    pub(crate) is_busy: bool,
-    tls: MakeRustlsConnect,
-    _driver: SpawnedTask<()>,
+    /// Dropped before the driver, which then tells the server that the session ends.
+    client: Client,
+    driver: Driver,
+    pub(crate) route: Arc<Route>,
+    /// Whether the server may be working on a request.
+    is_busy: bool,
 }
 
 impl Connection {
-    pub(crate) async fn open(server: &Server) -> Result<Self> {
-        let mut config = server.config()?;
-        // As in libpq, a Unix socket has no TLS.
-        let is_local = server.has_only_sockets();
-        config.ssl_mode(if is_local { SslMode::Disable } else { server.tls_mode.negotiation() });
-        let tls = tls::connector(server)?;
-        let timeout = server.login_timeout(&config);
-        let Ok(connected) = tokio::time::timeout(timeout, config.connect(tls.clone())).await else {
-            let seconds = timeout.as_secs();
-            return Err(cannot_connect(server, &format!("no answer within {seconds} seconds")));
-        };
-        let (client, driver) = connected.map_err(|error| {
-            let failure = cannot_connect(server, &describe(&error));
-            if error.code() == Some(&SqlState::TOO_MANY_CONNECTIONS) {
-                return failure
-                    .without_hints()
-                    .hint("with --threads 1, each scan has one connection");
-            }
-            failure
-        })?;
+    pub(crate) async fn open(route: &Arc<Route>) -> Response<Self> {
+        let (client, driver) = route.config.connect(route.tls.clone()).await?;
         // The client learns of a failure from its next request.
-        let _driver = SpawnedTask::spawn(async move { drop(driver.await) });
-        let connection =
-            Connection { client, server: server.clone(), is_busy: false, tls, _driver };
-        let _ = connection.client.batch_execute(WATCH_CLIENT).await;
-        connection.execute(BEGIN).await?;
-        Ok(connection)
+        let driver = Driver(Some(driver.map(drop).boxed()));
+        Ok(Connection { client, driver, route: Arc::clone(route), is_busy: false })
     }
 
-    pub(crate) async fn execute(&self, sql: &str) -> Result<()> {
-        self.client.batch_execute(sql).await.map_err(|error| self.error("read from", &error))
+    /// Runs statements, and discards their rows.
+    pub(crate) async fn execute(&mut self, sql: &str) -> Response<()> {
+        self.is_busy = true;
+        let response = self.driver.wait_for(self.client.batch_execute(sql)).await;
+        self.is_busy = false;
+        response
     }
 
-    /// `action` is such as `read public.orders from`.
-    pub(crate) fn error(&self, action: &str, error: &tokio_postgres::Error) -> Error {
-        let failure = Error::data(format!("cannot {action} {}: {}", self.server, describe(error)));
-        let code = match error.code() {
-            Some(&SqlState::INSUFFICIENT_PRIVILEGE) => ErrorCode::InsufficientPrivilege,
-            Some(&SqlState::UNDEFINED_TABLE) => ErrorCode::UndefinedTable,
-            Some(&SqlState::UNDEFINED_COLUMN) => ErrorCode::UndefinedColumn,
-            Some(&SqlState::SYNTAX_ERROR) => ErrorCode::SyntaxError,
-            None | Some(&SqlState::ADMIN_SHUTDOWN | &SqlState::CRASH_SHUTDOWN) => {
-                ErrorCode::ConnectionFailure
-            }
-            Some(_) => failure.code(),
-        };
-        let hint = error.as_db_error().and_then(|error| error.hint());
-        hint.into_iter().fold(failure.with_code(code), Error::hint)
+    pub(crate) async fn query(
+        &mut self,
+        sql: &str,
+        parameters: &[(&(dyn ToSql + Sync), Type)],
+    ) -> Response<Vec<Row>> {
+        self.is_busy = true;
+        let response = self.driver.wait_for(self.client.query_typed(sql, parameters)).await;
+        self.is_busy = false;
+        response
+    }
+
+    pub(crate) async fn prepare(&mut self, sql: &str) -> Response<Statement> {
+        self.is_busy = true;
+        let response = self.driver.wait_for(self.client.prepare(sql)).await;
+        self.is_busy = false;
+        response
+    }
+
+    pub(crate) async fn start_copy(&mut self, sql: &str) -> Response<Pin<Box<CopyOutStream>>> {
+        self.is_busy = true;
+        self.driver.wait_for(self.client.copy_out(sql)).await.map(Box::pin)
+    }
+
+    /// The next message of a COPY.
+    pub(crate) async fn receive(
+        &mut self,
+        messages: &mut Pin<Box<CopyOutStream>>,
+    ) -> Option<Response<bytes::Bytes>> {
+        let message = self.driver.wait_for(messages.next()).await;
+        self.is_busy = message.is_some();
+        message
+    }
+
+    /// Discards the rest of a response that nobody has waited for.
+    pub(crate) async fn wait_until_idle(&mut self) -> Response<()> {
+        if self.is_busy { self.execute("").await } else { Ok(()) }
     }
 }
 
@@ -89,19 +97,66 @@ impl Drop for Connection {
             && let Ok(runtime) = tokio::runtime::Handle::try_current()
         {
             let token = self.client.cancel_token();
-            let tls = self.tls.clone();
+            let tls = self.route.tls.clone();
             drop(runtime.spawn(async move { token.cancel_query(tls).await }));
         }
     }
 }
 
-fn cannot_connect(server: &Server, cause: &str) -> Error {
-    Error::data(format!("cannot connect to {server}: {cause}"))
-        .with_code(ErrorCode::ConnectionFailure)
-        .hint("parameters come from the connection string, CREATE SECRET (TYPE postgres, ...), variables such as PGPASSWORD, and ~/.pgpass")
+/// Moves messages between the socket and the client. It is `None` once the connection has ended.
+struct Driver(Option<BoxFuture<'static, ()>>);
+
+impl Driver {
+    async fn wait_for<T>(&mut self, response: impl Future<Output = T>) -> T {
+        let mut response = pin!(response);
+        std::future::poll_fn(|context| {
+            // A task that wakes itself is scheduled again, perhaps on another thread. So its waker
+            // is passed on only when the socket has nothing more.
+            let silent = &mut Context::from_waker(Waker::noop());
+            if let Poll::Ready(output) = response.as_mut().poll(silent) {
+                return Poll::Ready(output);
+            }
+            self.poll(silent);
+            if let Poll::Ready(output) = response.as_mut().poll(silent) {
+                return Poll::Ready(output);
+            }
+            self.poll(context);
+            response.as_mut().poll(context)
+        })
+        .await
+    }
+
+    fn poll(&mut self, context: &mut Context<'_>) {
+        self.0.take_if(|driver| driver.poll_unpin(context).is_ready());
+    }
 }
 
-fn describe(error: &tokio_postgres::Error) -> String {
+impl Drop for Driver {
+    fn drop(&mut self) {
+        self.poll(&mut Context::from_waker(Waker::noop()));
+    }
+}
+
+/// `action` is such as `read public.orders from`.
+pub(crate) fn request_error(server: &Server, action: &str, error: &tokio_postgres::Error) -> Error {
+    let failure = Error::data(format!("cannot {action} {server}: {}", describe(error)));
+    let code = match error.code() {
+        // A writer has locked the tables in another order.
+        Some(&SqlState::T_R_DEADLOCK_DETECTED) => return failure.transient(),
+        Some(&SqlState::INSUFFICIENT_PRIVILEGE) => ErrorCode::InsufficientPrivilege,
+        Some(&SqlState::UNDEFINED_TABLE) => ErrorCode::UndefinedTable,
+        Some(&SqlState::UNDEFINED_COLUMN) => ErrorCode::UndefinedColumn,
+        Some(&SqlState::SYNTAX_ERROR) => ErrorCode::SyntaxError,
+        None | Some(&SqlState::ADMIN_SHUTDOWN | &SqlState::CRASH_SHUTDOWN) => {
+            ErrorCode::ConnectionFailure
+        }
+        Some(_) => failure.code(),
+    };
+    let hint = error.as_db_error().and_then(|error| error.hint());
+    hint.into_iter().fold(failure.with_code(code), Error::hint)
+}
+
+pub(crate) fn describe(error: &tokio_postgres::Error) -> String {
     if let Some(error) = error.as_db_error() {
         return error.message().to_string();
     }

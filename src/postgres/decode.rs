@@ -97,7 +97,7 @@ impl Decoder {
             | Encoding::Text
             | Encoding::Padded
             | Encoding::Label
-            | Encoding::AsText => Values::Bytes(BinaryViewBuilder::new()),
+            | Encoding::Enum(_) => Values::Bytes(BinaryViewBuilder::new()),
         };
         Decoder { encoding: encoding.clone(), values }
     }
@@ -254,23 +254,31 @@ fn decimal(mut bytes: &[u8], scale: i8) -> Result<i128, Fault> {
         0x4000 => -1,
         _ => return Err("a value is NaN or infinity"),
     };
-    let mut exponent = 4 * i32::from(weight?) + i32::from(scale);
-    let mut number: i128 = 0;
-    for digit in bytes.as_chunks::<2>().0 {
-        let digit = i128::from(u16::from_be_bytes(*digit));
-        let power = 10_i128.checked_pow(exponent.unsigned_abs()).ok_or(TOO_LONG)?;
-        let part = match exponent {
-            0.. => digit.checked_mul(power),
-            _ if digit % power == 0 => Some(digit / power),
-            _ => None,
-        };
-        number = part.and_then(|part| number.checked_add(part)).ok_or(TOO_LONG)?;
-        exponent -= 4;
+    let digits = bytes.as_chunks::<2>().0;
+    let Some((last, leading)) = digits.split_last() else { return Ok(0) };
+    let append = |number: u128, factor: u128, digit: u16| {
+        number.checked_mul(factor).and_then(|it| it.checked_add(digit.into())).ok_or(TOO_LONG)
+    };
+    let mut number = 0;
+    for digit in leading {
+        number = append(number, 10_000, u16::from_be_bytes(*digit))?;
     }
-    if number >= 10_i128.pow(DECIMAL128_MAX_PRECISION.into()) {
+    let last = u16::from_be_bytes(*last);
+    // The scale may end within the last digit, whose remaining places are zeros.
+    let number = match 4 * (i32::from(weight?) - leading.len() as i32) + i32::from(scale) {
+        exponent @ -3..0 => {
+            let divisor = 10_u16.pow(exponent.unsigned_abs());
+            append(number, (10_000 / divisor).into(), last / divisor)?
+        }
+        exponent => {
+            let factor = u32::try_from(exponent).ok().and_then(|it| 10_u128.checked_pow(it));
+            append(append(number, 10_000, last)?, factor.ok_or(TOO_LONG)?, 0)?
+        }
+    };
+    if number >= 10_u128.pow(DECIMAL128_MAX_PRECISION.into()) {
         return Err(TOO_LONG);
     }
-    Ok(sign * number)
+    Ok(sign * number.cast_signed())
 }
 
 fn uuid(bytes: [u8; 16]) -> [u8; 36] {

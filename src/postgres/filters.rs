@@ -24,11 +24,8 @@ pub(crate) struct Filters<'a> {
 impl Filters<'_> {
     /// The SQL of a condition, which is true, false or NULL for the same rows.
     pub(crate) fn translate(&self, condition: &Expr) -> Option<String> {
-        let null_test = |value: &Expr, test: &str| {
-            // A row whose fields are all NULL passes IS NULL, but has a text.
-            let column = self.column(value).filter(|it| it.encoding != Encoding::AsText)?;
-            Some(format!("{} {test}", column.alias))
-        };
+        let null_test =
+            |value: &Expr, test: &str| Some(format!("{} {test}", self.column(value)?.sent_value()));
         match condition {
             Expr::BinaryExpr(BinaryExpr {
                 left,
@@ -50,7 +47,7 @@ impl Filters<'_> {
             }
             _ => {
                 let column = self.column(condition)?;
-                (column.encoding == Encoding::Boolean).then(|| column.alias.clone())
+                (column.kind.encoding == Encoding::Boolean).then(|| column.alias.clone())
             }
         }
     }
@@ -67,8 +64,8 @@ impl Filters<'_> {
         match op {
             Eq => Some(equality(column, &format!("= {constant}"))),
             NotEq => Some(format!("(NOT {})", equality(column, &format!("= {constant}")))),
-            Lt | LtEq | Gt | GtEq if column.encoding != Encoding::Text => {
-                Some(format!("{} {op} {constant}", column.alias))
+            Lt | LtEq | Gt | GtEq if column.kind.encoding != Encoding::Text => {
+                Some(format!("{} {op} {constant}", column.sent_value()))
             }
             _ => None,
         }
@@ -77,7 +74,7 @@ impl Filters<'_> {
     fn constant(&self, column: &Column, constant: &Expr) -> Option<String> {
         let value = constant.as_literal().filter(|value| !value.is_null())?;
         let data_type = value.data_type();
-        match (&column.encoding, value) {
+        match (&column.kind.encoding, value) {
             (Encoding::Boolean, ScalarValue::Boolean(_)) => Some(value.to_string()),
             (Encoding::Int16 | Encoding::Int32 | Encoding::Int64, _) if data_type.is_integer() => {
                 Some(value.to_string())
@@ -94,7 +91,7 @@ impl Filters<'_> {
                 if PLAIN_DAYS.contains(&micros.div_euclid(DAY_MICROS)) =>
             {
                 let time = timestamp_us_to_datetime(*micros)?;
-                match (&column.encoding, data_type) {
+                match (&column.kind.encoding, data_type) {
                     (Encoding::Timestamp, DataType::Timestamp(TimeUnit::Microsecond, None)) => {
                         Some(format!("TIMESTAMP '{time}'"))
                     }
@@ -117,8 +114,8 @@ impl Filters<'_> {
 
 /// The first test of a string can use an index. The second is exact under any collation.
 fn equality(column: &Column, test: &str) -> String {
-    let name = &column.alias;
-    if column.encoding == Encoding::Text {
+    let name = column.sent_value();
+    if column.kind.encoding == Encoding::Text {
         format!("({name} {test} AND {name} COLLATE \"C\" {test})")
     } else {
         format!("{name} {test}")

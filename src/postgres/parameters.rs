@@ -1,60 +1,101 @@
-//! Connection parameters. Those of the connection string come first, then those of a secret, then
-//! libpq's environment variables and its password file.
+//! Connection parameters. Those of the connection string come first, then those of a secret, and
+//! then libpq's environment variables.
+//!
+//! Invariant: a parameter that demands something of a connection is honored or refused.
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::{IpAddr, Ipv6Addr};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::str::FromStr;
 
-use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use swath_common::error::{Error, ErrorCode, Result};
-use tokio_postgres::Config;
-use tokio_postgres::config::{ChannelBinding, TargetSessionAttrs};
 
-use super::tls::TlsMode;
+use super::connection_string;
 
 /// Each parameter with its environment variable, without the prefix `PG` and in lower case.
-pub const VARIABLES: [(&str, &str); 17] = [
+pub const VARIABLES: [(&str, &str); 32] = [
     ("application_name", "appname"),
     ("channel_binding", "channelbinding"),
     ("connect_timeout", "connect_timeout"),
+    ("datestyle", "datestyle"),
     ("dbname", "database"),
+    ("gssencmode", "gssencmode"),
     ("host", "host"),
     ("hostaddr", "hostaddr"),
+    ("load_balance_hosts", "loadbalancehosts"),
+    ("min_protocol_version", "minprotocolversion"),
     ("options", "options"),
     ("passfile", "passfile"),
     ("password", "password"),
     ("port", "port"),
+    ("require_auth", "requireauth"),
+    ("requirepeer", "requirepeer"),
+    ("requiressl", "requiressl"),
     ("service", "service"),
+    ("ssl_max_protocol_version", "sslmaxprotocolversion"),
+    ("ssl_min_protocol_version", "sslminprotocolversion"),
     ("sslcert", "sslcert"),
+    ("sslcertmode", "sslcertmode"),
+    ("sslcrl", "sslcrl"),
+    ("sslcrldir", "sslcrldir"),
     ("sslkey", "sslkey"),
     ("sslmode", "sslmode"),
+    ("sslnegotiation", "sslnegotiation"),
     ("sslrootcert", "sslrootcert"),
+    ("sslsni", "sslsni"),
     ("target_session_attrs", "targetsessionattrs"),
+    ("timezone", "tz"),
     ("user", "user"),
 ];
-/// They do not change what is read, or from whom.
-const IGNORED: [&str; 8] = [
-    "client_encoding",
+/// The parameters that have no variable.
+const OTHER_NAMES: [&str; 6] = [
     "fallback_application_name",
     "keepalives",
     "keepalives_count",
     "keepalives_idle",
     "keepalives_interval",
-    "sslcompression",
     "tcp_user_timeout",
 ];
+/// They demand nothing: text is always UTF-8, and the others permit or tune what is never used.
+const IGNORED: [&str; 7] = [
+    "client_encoding",
+    "gssdelegation",
+    "gsslib",
+    "krbsrvname",
+    "max_protocol_version",
+    "sslcompression",
+    "sslpassword",
+];
+/// The parameters that take one of some words, with the words that we honor.
+const CHOICES: [(&str, &[&str]); 15] = [
+    ("channel_binding", &["disable", "prefer", "require"]),
+    ("gssencmode", &["disable", "prefer"]),
+    ("load_balance_hosts", &["disable", "random"]),
+    ("min_protocol_version", &["3.0"]),
+    ("require_auth", &[]),
+    ("requirepeer", &[]),
+    ("requiressl", &["0", "1"]),
+    ("service", &[]),
+    ("ssl_max_protocol_version", &["TLSv1.2", "TLSv1.3"]),
+    ("ssl_min_protocol_version", &["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"]),
+    ("sslcertmode", &["disable", "allow"]),
+    ("sslmode", &["disable", "allow", "prefer", "require", "verify-ca", "verify-full"]),
+    ("sslnegotiation", &["postgres", "direct"]),
+    ("sslsni", &["0", "1"]),
+    (
+        "target_session_attrs",
+        &["any", "read-write", "read-only", "primary", "standby", "prefer-standby"],
+    ),
+];
 /// With these, a statement could read a file or reach another address than the host that it names.
-const UNCONFINED: [&str; 5] = ["hostaddr", "passfile", "sslcert", "sslkey", "sslrootcert"];
-const SOCKET_DIRECTORIES: [&str; 2] = ["/var/run/postgresql", "/tmp"];
+const UNCONFINED: [&str; 7] =
+    ["hostaddr", "passfile", "sslcert", "sslcrl", "sslcrldir", "sslkey", "sslrootcert"];
+pub(crate) const SOCKET_DIRECTORIES: [&str; 2] = ["/var/run/postgresql", "/tmp"];
 const PORT_DEFAULT: u16 = 5432;
-/// Limit (Reading): Wait for a connection to PostgreSQL, unless `connect_timeout` is set
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
-/// A silent server is given up after this time and three unanswered probes.
-const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
-type Parameters = BTreeMap<String, String>;
+pub(crate) type Parameters = BTreeMap<String, String>;
 
 /// What applies where a connection string is silent.
 #[derive(Default)]
@@ -73,14 +114,38 @@ pub struct Defaults {
 #[derive(Clone, PartialEq, Eq)]
 pub struct Server {
     parameters: Parameters,
-    hosts: Vec<(String, u16)>,
-    pub(crate) tls_mode: TlsMode,
+    pub(crate) hosts: Vec<Host>,
+}
+
+/// One of the hosts that a connection tries in turn.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Host {
+    /// A name, an address, or the directory of a socket.
+    pub(crate) name: String,
+    /// Its `hostaddr`, which spares the lookup of the name.
+    pub(crate) address: Option<IpAddr>,
+    pub(crate) port: u16,
+}
+
+impl Host {
+    pub(crate) fn is_socket(&self) -> bool {
+        self.address.is_none() && self.name.starts_with('/')
+    }
+}
+
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.name.parse::<Ipv6Addr>() {
+            Ok(_) => write!(f, "[{}]:{}", self.name, self.port),
+            Err(_) => write!(f, "{}:{}", encode(&self.name), self.port),
+        }
+    }
 }
 
 /// As in `postgresql://host:5432/database`.
 impl fmt::Display for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let hosts = Vec::from_iter(self.hosts.iter().map(address)).join(",");
+        let hosts = Vec::from_iter(self.hosts.iter().map(Host::to_string)).join(",");
         write!(f, "postgresql://{hosts}/{}", encode(self.database()))
     }
 }
@@ -97,35 +162,29 @@ fn encode(part: &str) -> String {
     utf8_percent_encode(part, RESERVED).to_string()
 }
 
-fn address((host, port): &(String, u16)) -> String {
-    match host.parse::<std::net::Ipv6Addr>() {
-        Ok(_) => format!("[{host}]:{port}"),
-        Err(_) => format!("{}:{port}", encode(host)),
-    }
-}
-
 impl Server {
     /// Parses a connection string, which is a URL or a list of `name=value`.
     ///
     /// # Errors
-    /// When it is malformed, or has a parameter that is unknown or not allowed.
+    /// When it is malformed, or has a parameter that is unknown, not supported or not allowed.
     pub fn new(text: &str, defaults: Defaults) -> Result<Self> {
-        let mut given = parse(text)?;
+        let mut given = connection_string::parse(text)?;
         given.retain(|name, value| !value.is_empty() && !IGNORED.contains(&name.as_str()));
         let mut parameters = defaults.secret;
         // The password of a secret goes only to the host that it was given for.
-        if given.get("host").zip(parameters.get("host")).is_some_and(|(one, other)| one != other) {
+        if names_other_host(&given, &parameters) {
             parameters.clear();
         }
         parameters.extend(given);
         check_names(&parameters, defaults.is_confined)?;
+        apply_requiressl(&mut parameters);
         for (name, value) in defaults.environment {
-            parameters.entry(name).or_insert(value);
+            if !value.is_empty() {
+                parameters.entry(name).or_insert(value);
+            }
         }
-        if parameters.contains_key("service") {
-            return Err(Error::unsupported("a PostgreSQL service file")
-                .hint("unset PGSERVICE, and give the host, the database and the user"));
-        }
+        apply_requiressl(&mut parameters);
+        check_choices(&parameters)?;
         if !parameters.contains_key("user")
             && let Ok(user) = whoami::username()
         {
@@ -135,15 +194,7 @@ impl Server {
         if let Some(home) = &defaults.home {
             add_default_files(&mut parameters, home);
         }
-        let tls_mode = TlsMode::parse(&parameters)?;
-        let mut server = Server { parameters, hosts, tls_mode };
-        if !server.parameters.contains_key("password")
-            && let Some(password) = server.find_password()
-        {
-            server.parameters.insert("password".into(), password);
-        }
-        server.config()?;
-        Ok(server)
+        Ok(Server { parameters, hosts })
     }
 
     /// The name of the database, which is by default that of the user.
@@ -154,107 +205,38 @@ impl Server {
     /// For each host that may be tried, a URL with its port and the database.
     pub fn urls(&self) -> impl Iterator<Item = String> {
         let database = encode(self.database());
-        self.hosts.iter().map(move |host| format!("postgresql://{}/{database}", address(host)))
+        self.hosts.iter().map(move |host| format!("postgresql://{host}/{database}"))
     }
 
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.parameters.get(name).map(String::as_str)
     }
 
-    pub(crate) fn has_only_sockets(&self) -> bool {
-        self.hosts.iter().all(|(host, _)| host.starts_with('/'))
-    }
-
-    /// The time within which one of the hosts must have accepted the login.
-    pub(crate) fn login_timeout(&self, config: &Config) -> Duration {
-        let each = config.get_connect_timeout().copied().unwrap_or(CONNECT_TIMEOUT);
-        each.saturating_mul(self.hosts.len() as u32)
-    }
-
-    pub(crate) fn config(&self) -> Result<Config> {
-        let mut config = Config::new();
-        config.application_name("swath").connect_timeout(CONNECT_TIMEOUT);
-        config.keepalives_idle(KEEPALIVE_IDLE).keepalives_interval(KEEPALIVE_INTERVAL);
-        config.keepalives_retries(3);
-        for (host, port) in &self.hosts {
-            config.host(host).port(*port);
-        }
-        for (name, value) in &self.parameters {
-            let wrong = || invalid(format!("invalid value of the connection parameter `{name}`"));
-            match (name.as_str(), value.as_str()) {
-                ("application_name", _) => config.application_name(value),
-                ("dbname", _) => config.dbname(value),
-                ("options", _) => config.options(value),
-                ("password", _) => config.password(value),
-                ("user", _) => config.user(value),
-                ("connect_timeout", _) => match value.parse().map_err(|_| wrong())? {
-                    0 => continue,
-                    seconds => config.connect_timeout(Duration::from_secs(u32::into(seconds))),
-                },
-                ("hostaddr", _) => {
-                    for address in value.split(',') {
-                        config.hostaddr(address.parse().map_err(|_| wrong())?);
-                    }
-                    continue;
-                }
-                ("channel_binding", "disable") => config.channel_binding(ChannelBinding::Disable),
-                ("channel_binding", "require") => config.channel_binding(ChannelBinding::Require),
-                ("target_session_attrs", "read-write" | "primary") => {
-                    config.target_session_attrs(TargetSessionAttrs::ReadWrite)
-                }
-                ("target_session_attrs", "read-only" | "standby") => {
-                    config.target_session_attrs(TargetSessionAttrs::ReadOnly)
-                }
-                ("channel_binding", "prefer") => continue,
-                ("target_session_attrs", "any" | "prefer-standby") => continue,
-                ("channel_binding" | "target_session_attrs", _) => return Err(wrong()),
-                _ => continue,
-            };
-        }
-        Ok(config)
-    }
-
-    /// Looks in the password file, whose lines are `host:port:database:user:password`.
-    fn find_password(&self) -> Option<String> {
-        let text = std::fs::read_to_string(self.get("passfile")?).ok()?;
-        let (host, port) = self.hosts.first()?;
-        let host = if host.starts_with('/') { "localhost" } else { host };
-        let wanted = [host, &port.to_string(), self.database(), self.get("user").unwrap_or("")];
-        text.lines().filter(|line| !line.starts_with('#')).find_map(|line| {
-            let fields = split_fields(line);
-            let matches = fields.iter().zip(wanted).all(|(it, wanted)| it == "*" || it == wanted);
-            if matches { fields.into_iter().nth(wanted.len()) } else { None }
-        })
+    pub(crate) fn get_number<T: FromStr>(&self, name: &str) -> Result<Option<T>> {
+        let number = self.get(name).map(|text| text.trim().parse()).transpose();
+        number.map_err(|_| invalid(format!("invalid value of the connection parameter `{name}`")))
     }
 }
 
-fn split_fields(line: &str) -> Vec<String> {
-    let mut fields = Vec::new();
-    let mut field = String::new();
-    let mut characters = line.chars();
-    while let Some(character) = characters.next() {
-        match character {
-            '\\' => field.extend(characters.next()),
-            ':' => fields.push(std::mem::take(&mut field)),
-            _ => field.push(character),
-        }
-    }
-    fields.push(field);
-    fields
-}
-
-fn invalid(message: impl Into<String>) -> Error {
+pub(crate) fn invalid(message: impl Into<String>) -> Error {
     Error::sql(message).with_code(ErrorCode::InvalidParameterValue)
+}
+
+/// Whether a connection string leads to another host than a secret does.
+fn names_other_host(given: &Parameters, secret: &Parameters) -> bool {
+    let names = ["host", "hostaddr"];
+    let known = Vec::from_iter(names.iter().filter_map(|name| secret.get(*name)));
+    let mut written = names.iter().filter_map(|name| given.get(*name));
+    !known.is_empty() && written.any(|host| !known.contains(&host))
 }
 
 /// An unknown name is not shown, because it may be a part of a password that lacks its quotes.
 fn check_names(parameters: &Parameters, is_confined: bool) -> Result<()> {
-    let known = || VARIABLES.iter().map(|(name, _)| *name);
     for (name, value) in parameters {
-        if !known().any(|known| known == name) {
-            let names = Vec::from_iter(known().filter(|name| *name != "service")).join(", ");
+        let mut known = VARIABLES.iter().map(|(name, _)| *name).chain(OTHER_NAMES);
+        if !known.any(|known| known == name) {
             return Err(invalid("the connection string has an unknown parameter")
-                .hint(format!("valid parameters: {names}")));
+                .hint("use those of libpq, such as host, port, dbname, user and sslmode"));
         }
         let is_file = (name.as_str(), value.as_str()) != ("sslrootcert", "system");
         if is_confined && UNCONFINED.contains(&name.as_str()) && is_file {
@@ -266,10 +248,38 @@ fn check_names(parameters: &Parameters, is_confined: bool) -> Result<()> {
     Ok(())
 }
 
+/// A value is not shown, for the same reason.
+fn check_choices(parameters: &Parameters) -> Result<()> {
+    for (name, words) in CHOICES {
+        let Some(value) = parameters.get(name) else { continue };
+        if words.contains(&value.as_str()) {
+            continue;
+        }
+        let variable = VARIABLES.iter().find(|(known, _)| *known == name);
+        let variable = variable.map_or_default(|(_, variable)| variable.to_uppercase());
+        return Err(if words.is_empty() {
+            Error::unsupported(format!("the connection parameter `{name}`"))
+                .hint(format!("remove it from the connection string, or unset PG{variable}"))
+        } else {
+            invalid(format!("unsupported value of the connection parameter `{name}`"))
+                .hint(format!("valid values of it and of PG{variable}: {}", words.join(", ")))
+        });
+    }
+    Ok(())
+}
+
+/// `requiressl=1` is libpq's older spelling of `sslmode=require`.
+fn apply_requiressl(parameters: &mut Parameters) {
+    if parameters.get("requiressl").is_some_and(|value| value == "1") {
+        parameters.entry("sslmode".into()).or_insert_with(|| "require".into());
+    }
+}
+
 fn add_default_files(parameters: &mut Parameters, home: &Path) {
     for (name, file) in [
         ("passfile", ".pgpass"),
         ("sslcert", ".postgresql/postgresql.crt"),
+        ("sslcrl", ".postgresql/root.crl"),
         ("sslkey", ".postgresql/postgresql.key"),
         ("sslrootcert", ".postgresql/root.crt"),
     ] {
@@ -280,82 +290,41 @@ fn add_default_files(parameters: &mut Parameters, home: &Path) {
     }
 }
 
-fn list_hosts(parameters: &Parameters) -> Result<Vec<(String, u16)>> {
-    let list = |name: &str| Vec::from_iter(parameters.get(name).map_or("", |it| it).split(','));
-    let hosts = list(if parameters.contains_key("host") { "host" } else { "hostaddr" });
+fn list_hosts(parameters: &Parameters) -> Result<Vec<Host>> {
+    let list =
+        |name: &str| Vec::from_iter(parameters.get(name).iter().flat_map(|it| it.split(',')));
+    let names = list("host");
+    let addresses = list("hostaddr");
     let ports = list("port");
-    if ports.len() != 1 && ports.len() != hosts.len() {
+    let count = names.len().max(addresses.len()).max(1);
+    if ![&names, &addresses].iter().all(|items| [0, count].contains(&items.len())) {
+        return Err(invalid("the connection string must have one hostaddr for each host"));
+    }
+    if ![0, 1, count].contains(&ports.len()) {
         return Err(invalid("the connection string must have one port, or one for each host"));
     }
-    let pairs = hosts.into_iter().zip(ports.into_iter().cycle()).map(|(host, port)| {
-        let port = if port.is_empty() { Ok(PORT_DEFAULT) } else { port.parse() };
-        let port = port.map_err(|_| invalid("the port must be a number up to 65535"))?;
-        let has_socket = |path: &&str| Path::new(&format!("{path}/.s.PGSQL.{port}")).exists();
-        let local = || SOCKET_DIRECTORIES.into_iter().find(has_socket).unwrap_or("localhost");
-        Ok((if host.is_empty() { local() } else { host }.to_string(), port))
+    let hosts = (0..count).map(|position| {
+        let name = names.get(position).copied().unwrap_or_default();
+        let address = addresses.get(position).copied().unwrap_or_default();
+        let port = ports.get(position).or(ports.first()).copied().unwrap_or_default();
+        parse_host(name, address, port)
     });
-    pairs.collect()
+    hosts.collect()
 }
 
-fn parse(text: &str) -> Result<Parameters> {
-    let url = ["postgresql://", "postgres://"].iter().find_map(|it| text.strip_prefix(it));
-    url.map_or_else(|| parse_pairs(text), parse_url).ok_or_else(|| {
-        invalid("invalid connection string")
-            .hint("use 'postgresql://user@host:5432/database' or 'host=... dbname=... user=...'")
-            .hint("in a URL, write @ / ? and % of a password as %40 %2F %3F and %25")
-    })
-}
-
-/// `[user[:password]@][host[:port],...][/database][?name=value&...]`
-fn parse_url(url: &str) -> Option<Parameters> {
-    let (rest, query) = url.split_once('?').unwrap_or((url, ""));
-    let (authority, database) = rest.split_once('/').unwrap_or((rest, ""));
-    // Otherwise the start of a password would be taken for a port or a database, and be shown.
-    if database.contains('@') || !authority.contains('@') && query.split('=').next()?.contains('@')
-    {
-        return None;
-    }
-    let (login, addresses) = authority.rsplit_once('@').unwrap_or(("", authority));
-    let (user, password) = login.split_once(':').unwrap_or((login, ""));
-    let addresses = addresses.split(',').map(|address| match address.rsplit_once(':') {
-        Some((host, port)) if !port.ends_with(']') => (host.trim_matches(['[', ']']), port),
-        _ => (address.trim_matches(['[', ']']), ""),
-    });
-    let (hosts, ports): (Vec<_>, Vec<_>) = addresses.unzip();
-    let hosts = hosts.join(",");
-    let ports = ports.join(",");
-    let mut pairs = vec![("user", user), ("password", password), ("dbname", database)];
-    pairs.extend([("host", hosts.as_str()), ("port", ports.as_str())]);
-    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-        pairs.push(pair.split_once('=')?);
-    }
-    let decode = |text: &str| Some(percent_decode_str(text).decode_utf8().ok()?.into_owned());
-    pairs.into_iter().map(|(name, value)| Some((decode(name)?, decode(value)?))).collect()
-}
-
-/// `name = value name = 'a value'`, where a backslash escapes the next character.
-fn parse_pairs(text: &str) -> Option<Parameters> {
-    let mut parameters = Parameters::new();
-    let mut rest = text.trim_start();
-    while !rest.is_empty() {
-        let (name, after) = rest.split_once('=')?;
-        let after = after.trim_start();
-        let is_quoted = after.starts_with('\'');
-        let mut characters = after[usize::from(is_quoted)..].chars();
-        let mut value = String::new();
-        loop {
-            match characters.next() {
-                Some('\\') => value.extend(characters.next()),
-                Some('\'') if is_quoted => break,
-                Some(character) if is_quoted || !character.is_whitespace() => value.push(character),
-                None if is_quoted => return None,
-                _ => break,
-            }
-        }
-        parameters.insert(name.trim_end().to_string(), value);
-        rest = characters.as_str().trim_start();
-    }
-    Some(parameters)
+/// Each part may be empty.
+fn parse_host(name: &str, address: &str, port: &str) -> Result<Host> {
+    let port = if port.is_empty() { Ok(PORT_DEFAULT) } else { port.parse() };
+    let port = port.map_err(|_| invalid("the port must be a number up to 65535"))?;
+    let has_socket = |path: &&str| Path::new(&format!("{path}/.s.PGSQL.{port}")).exists();
+    let name = match (name, address) {
+        ("", "") => SOCKET_DIRECTORIES.into_iter().find(has_socket).unwrap_or("localhost"),
+        ("", _) => address,
+        _ => name,
+    };
+    let address = (!address.is_empty()).then(|| address.parse()).transpose();
+    let address = address.map_err(|_| invalid("hostaddr must be an IP address"))?;
+    Ok(Host { name: name.to_string(), address, port })
 }
 
 #[cfg(test)]
@@ -398,6 +367,26 @@ mod tests {
     }
 
     #[test]
+    fn a_demand_that_cannot_be_met_is_refused() {
+        for (name, value, is_met) in [
+            ("gssencmode", "prefer", true),
+            ("gssencmode", "require", false),
+            ("require_auth", "scram-sha-256", false),
+            ("requirepeer", "postgres", false),
+            ("service", "shop", false),
+            ("sslcertmode", "disable", true),
+            ("sslcertmode", "require", false),
+            ("ssl_max_protocol_version", "TLSv1.1", false),
+            ("ssl_min_protocol_version", "TLSv1.1", true),
+        ] {
+            let environment = parameters(&[(name, value)]);
+            let from_variable = Server::new("", Defaults { environment, ..Defaults::default() });
+            let from_string = Server::new(&format!("{name}={value}"), Defaults::default());
+            assert_eq!([from_variable.is_ok(), from_string.is_ok()], [is_met; 2], "{name}={value}");
+        }
+    }
+
+    #[test]
     fn the_string_precedes_a_secret_and_that_the_environment() {
         let defaults = || Defaults {
             secret: parameters(&[("host", "db"), ("password", "secret"), ("dbname", "one")]),
@@ -408,6 +397,7 @@ mod tests {
             ("", "db:7/one", Some("secret")),
             ("dbname=two host=db", "db:7/two", Some("secret")),
             ("host=elsewhere", "elsewhere:7/other", None),
+            ("hostaddr=192.0.2.1", "192.0.2.1:7/other", None),
         ] {
             let server = Server::new(text, defaults()).expect(text);
             assert_eq!(server.to_string(), format!("postgresql://{shown}"));

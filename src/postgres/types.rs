@@ -1,4 +1,5 @@
-//! The type that a column of PostgreSQL has here. One that we lack is read as its text.
+//! The type that a column of PostgreSQL has here. One that we lack is read as its text, which
+//! [`crate::comparisons`] guards.
 
 use std::sync::Arc;
 
@@ -8,6 +9,122 @@ use tokio_postgres::types::{Kind, Type};
 
 /// The least scale of a `numeric` that declares none. It suits amounts of money.
 const OPEN_SCALE_MIN: i8 = 2;
+
+/// The types that we lack, and in which equal values have the same text.
+const ONE_TEXT: [Type; 15] = [
+    Type::BIT,
+    Type::CHAR,
+    Type::CIDR,
+    Type::DATE_RANGE,
+    Type::INET,
+    Type::INT4_RANGE,
+    Type::INT8_RANGE,
+    Type::MACADDR,
+    Type::MACADDR8,
+    Type::PG_LSN,
+    Type::TIMETZ,
+    Type::TSTZ_RANGE,
+    Type::TS_RANGE,
+    Type::VARBIT,
+    Type::XID,
+];
+
+/// How a column is sent, decoded and compared.
+#[derive(Debug, Clone)]
+pub(crate) struct ColumnType {
+    pub(crate) conversion: Conversion,
+    /// That of the converted value.
+    pub(crate) encoding: Encoding,
+    pub(crate) comparison: Comparison,
+    /// Its type on the server, without domains and arrays.
+    pub(crate) scalar: Type,
+    pub(crate) is_array: bool,
+}
+
+/// What the server does to a value before it sends it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Conversion {
+    None,
+    Cast(&'static str),
+    /// To the text that psql shows. A cast differs from that for `inet`.
+    Text,
+    /// The same for each item of an array, if commas separate them.
+    TextItems,
+}
+
+/// How the comparisons of the server relate to ours.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Comparison {
+    Alike,
+    /// The server ignores trailing spaces.
+    Padded,
+    /// The value is read as text. Equal values have the same text, but its order is not theirs.
+    OneText,
+    /// Equal values can also differ in their text.
+    SeveralTexts,
+}
+
+impl ColumnType {
+    /// `modifier` has the precision and the scale of a `numeric`, or is -1. If those fit no
+    /// DECIMAL, it gets at least `needed_scale`.
+    pub(crate) fn new(data_type: &Type, modifier: i32, needed_scale: i8) -> Self {
+        let (scalar, depth) = find_scalar(data_type);
+        let decoded = Encoding::new(scalar, modifier, needed_scale);
+        let comparison = match &decoded {
+            Some(Encoding::Padded) => Comparison::Padded,
+            // Numbers in documents keep their trailing zeros.
+            Some(Encoding::Jsonb) => Comparison::SeveralTexts,
+            Some(_) => Comparison::Alike,
+            None if *scalar == Type::MONEY => Comparison::Alike,
+            None if ONE_TEXT.contains(scalar) => Comparison::OneText,
+            None => Comparison::SeveralTexts,
+        };
+        // Only the server knows how many decimal places its currency has.
+        let money = Encoding::decimal(-1, needed_scale);
+        let (conversion, item, depth) = match (decoded, scalar, depth) {
+            (Some(item), ..) => (Conversion::None, item, depth),
+            (None, &Type::MONEY, 0) => (Conversion::Cast("numeric"), money, 0),
+            (None, &Type::MONEY, 1) => (Conversion::Cast("numeric[]"), money, 1),
+            (None, _, 0) => (Conversion::Text, Encoding::Label, 0),
+            (None, &Type::INET, 1) => (Conversion::TextItems, Encoding::Label, 1),
+            (None, ..) => (Conversion::Cast("text[]"), Encoding::Label, 1),
+        };
+        let encoding = (0..depth).fold(item, |item, _| Encoding::Array(Box::new(item)));
+        ColumnType { conversion, encoding, comparison, scalar: scalar.clone(), is_array: depth > 0 }
+    }
+
+    pub(crate) fn ignores_case(&self) -> bool {
+        self.scalar.name() == "citext"
+    }
+}
+
+/// The type within domains and arrays, and the number of those arrays.
+fn find_scalar(data_type: &Type) -> (&Type, usize) {
+    match data_type.kind() {
+        Kind::Domain(base) => find_scalar(base),
+        // The subscripts of these start at 0.
+        Kind::Array(item) if ![Type::INT2_VECTOR, Type::OID_VECTOR].contains(data_type) => {
+            let (scalar, depth) = find_scalar(item);
+            (scalar, depth + 1)
+        }
+        _ => (data_type, 0),
+    }
+}
+
+impl Conversion {
+    /// The SQL of the converted value.
+    pub(crate) fn apply(self, value: &str) -> String {
+        match self {
+            Conversion::None => value.to_string(),
+            Conversion::Cast(data_type) => format!("{value}::{data_type}"),
+            // A row whose fields are all NULL passes IS NULL, but has a text.
+            Conversion::Text => format!(
+                "CASE WHEN pg_catalog.num_nulls({value}) = 0 THEN pg_catalog.format('%s', {value}) END"
+            ),
+            Conversion::TextItems => format!("({})::text[]", Conversion::Text.apply(value)),
+        }
+    }
+}
 
 /// A binary format of PostgreSQL that we decode.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,18 +155,17 @@ pub(crate) enum Encoding {
     Text,
     /// `char(n)`. Its padding does not count on the server, and is removed.
     Padded,
-    /// Other types whose binary format is their text, but which compare by other rules.
+    /// Other text, whose comparisons are not sent to the server.
     Label,
+    /// With its labels, in their order.
+    Enum(Vec<String>),
     Array(Box<Encoding>),
-    /// The server converts the value to its text.
-    AsText,
 }
 
 impl Encoding {
-    /// `modifier` has the precision and the scale of a `numeric`, or is -1. If those fit no
-    /// DECIMAL, it gets at least `needed_scale`.
-    pub(crate) fn new(data_type: &Type, modifier: i32, needed_scale: i8) -> Self {
-        match (data_type, data_type.kind()) {
+    /// `None` for a scalar type whose format we do not decode.
+    fn new(data_type: &Type, modifier: i32, needed_scale: i8) -> Option<Self> {
+        Some(match (data_type, data_type.kind()) {
             (&Type::BOOL, _) => Encoding::Boolean,
             (&Type::INT2, _) => Encoding::Int16,
             (&Type::INT4, _) => Encoding::Int32,
@@ -69,16 +185,10 @@ impl Encoding {
             (&Type::BYTEA, _) => Encoding::Bytes,
             (&Type::TEXT | &Type::VARCHAR, _) => Encoding::Text,
             (&Type::BPCHAR, _) => Encoding::Padded,
+            (_, Kind::Enum(labels)) if !labels.is_empty() => Encoding::Enum(labels.clone()),
             (&Type::NAME, _) | (_, Kind::Enum(_)) => Encoding::Label,
-            // Their subscripts start at 0.
-            (&Type::INT2_VECTOR | &Type::OID_VECTOR, _) => Encoding::AsText,
-            (_, Kind::Domain(base)) => Encoding::new(base, modifier, needed_scale),
-            (_, Kind::Array(item)) => match Encoding::new(item, modifier, needed_scale) {
-                Encoding::AsText => Encoding::AsText,
-                item => Encoding::Array(Box::new(item)),
-            },
-            _ => Encoding::AsText,
-        }
+            _ => return None,
+        })
     }
 
     fn decimal(modifier: i32, needed_scale: i8) -> Self {
@@ -133,7 +243,7 @@ impl Encoding {
             | Encoding::Text
             | Encoding::Padded
             | Encoding::Label
-            | Encoding::AsText => DataType::Utf8View,
+            | Encoding::Enum(_) => DataType::Utf8View,
         }
     }
 
@@ -141,6 +251,7 @@ impl Encoding {
         match self {
             Encoding::Uuid => Some(LogicalType::Uuid),
             Encoding::Json | Encoding::Jsonb => Some(LogicalType::Json),
+            Encoding::Enum(labels) => Some(LogicalType::Enum(labels.clone())),
             Encoding::Array(item) => item.logical_type().map(LogicalType::into_list),
             _ => None,
         }

@@ -206,7 +206,9 @@ impl Execution {
                 self.wait_for_slot(false).await?;
             }
         }
-        let Some(stream) = &mut self.stream else { return Ok(None) };
+        let Some(stream) = &mut self.stream else {
+            return self.canceller.cause.get().cloned().map_or(Ok(None), Err);
+        };
         self.is_waiting = true;
         let batch = stream.next_batch().await;
         self.is_waiting = false;
@@ -236,6 +238,18 @@ impl Execution {
         self.batches_without_slot = 0;
         self.command_timer = None;
         self.status.is_suspended.store(true, Relaxed);
+    }
+
+    /// Counts the rows that wait for the next command against the memory limit. If there is no room
+    /// for them, the statement ends, and reading it fails from then on.
+    pub(super) fn reserve_memory(&mut self) -> Result<()> {
+        let Some(Err(error)) = self.stream.as_mut().map(AnswerStream::reserve_memory) else {
+            return Ok(());
+        };
+        let error = ClientError::from(error);
+        self.canceller.stop(error.clone());
+        self.stream = None;
+        Err(error)
     }
 
     /// Gives up the slot: at once, or after the last task of a statement that was stopped.

@@ -61,6 +61,13 @@ fn each_type_has_its_value() {
             Value::Enum(1, "b".into()),
             "VARCHAR|b",
         ),
+        (r#"["null", "int", "long"]"#, union(1, Value::Int(7)), "BIGINT|7"),
+        (r#"["long", "double"]"#, union(0, Value::Long(7)), "DOUBLE|7.0"),
+        (
+            r#"{"type": "record", "name": "nothing", "fields": []}"#,
+            Value::Record(Vec::new()),
+            "STRUCT(empty NULL)|{empty: NULL}",
+        ),
         (
             r#"{"type": "array", "items": ["null", "long", "string"]}"#,
             Value::Array(vec![union(1, Value::Long(7)), union(0, Value::Null)]),
@@ -76,6 +83,56 @@ fn each_type_has_its_value() {
         let sql = format!("SELECT typeof(v), v::VARCHAR FROM 'DIR/{number}.avro'");
         assert_eq!(query(&engine, dir.path(), &sql).as_deref(), Ok(expected));
     }
+}
+
+#[test]
+fn a_named_type_is_found_by_its_full_name() {
+    let fields = r#"{"name": "a", "type": {"type": "fixed", "name": "com.shop.code", "size": 1}},
+        {"name": "b", "type": "com.shop.code"}"#;
+    let record = vec![Value::Fixed(1, vec![1]), Value::Fixed(1, vec![2])];
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::write(dir.path().join("a.avro"), avro(fields, Codec::Null, [record]))
+        .expect("written");
+    let engine = Engine::open().expect("an engine");
+    assert_eq!(query(&engine, dir.path(), "SELECT b FROM 'DIR/a.avro'").as_deref(), Ok("02"));
+}
+
+#[test]
+fn a_column_that_cannot_be_represented_fails_only_where_it_is_used() {
+    let wide = r#"{"type": "bytes", "logicalType": "decimal", "precision": 77, "scale": 38}"#;
+    let cases = [
+        (wide, Value::Decimal(apache_avro::Decimal::new([1_u8]).expect("a decimal"))),
+        (r#"["null", "row"]"#, Value::Union(0, Box::new(Value::Null))),
+    ];
+    let dir = tempfile::tempdir().expect("a directory");
+    let engine = Engine::open().expect("an engine");
+    for (number, (avro_type, value)) in cases.into_iter().enumerate() {
+        let fields =
+            format!(r#"{{"name": "odd", "type": {avro_type}}}, {{"name": "n", "type": "int"}}"#);
+        let file = avro(&fields, Codec::Null, [vec![value, Value::Int(7)]]);
+        std::fs::write(dir.path().join(format!("{number}.avro")), file).expect("written");
+        let select =
+            |list| query(&engine, dir.path(), &format!("SELECT {list} FROM 'DIR/{number}.avro'"));
+        let error = select("*").expect_err(avro_type);
+        assert!(error.contains("`odd`") && error.contains(r#"* EXCLUDE ("odd")"#), "{error}");
+        assert_eq!(select(r#"* EXCLUDE ("odd")"#).as_deref(), Ok("7"));
+    }
+}
+
+#[test]
+fn a_schema_that_doubles_at_each_level_is_refused() {
+    let innermost = r#"{"type": "fixed", "name": "t0", "size": 0}"#.to_string();
+    let nested = (0..30).fold(innermost, |inner, level| {
+        let fields =
+            format!(r#"{{"name": "a", "type": {inner}}}, {{"name": "b", "type": "t{level}"}}"#);
+        format!(r#"{{"type": "record", "name": "t{}", "fields": [{fields}]}}"#, level + 1)
+    });
+    let file = avro(&format!(r#"{{"name": "v", "type": {nested}}}"#), Codec::Null, []);
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::write(dir.path().join("a.avro"), file).expect("written");
+    let engine = Engine::open().expect("an engine");
+    let error = query(&engine, dir.path(), "FROM 'DIR/a.avro'").expect_err("too many fields");
+    assert!(error.contains("20,000"), "{error}");
 }
 
 #[test]

@@ -1,9 +1,11 @@
 //! SQLite files, alone, attached and as a dataset.
 
+use std::io::Write;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use rusqlite::Connection;
-use swath::{Engine, NoteKind, Session};
+use swath::{Engine, ErrorKind, Handle, NoteKind, Params, Session};
 use tempfile::TempDir;
 
 use crate::slt::rows;
@@ -67,7 +69,15 @@ fn the_type_of_a_column_follows_its_declaration_and_its_values() {
         ("BOOLEAN", "(1), (2)", "VARCHAR|1 2"),
         ("DATE", "('2024-01-31')", "DATE|2024-01-31"),
         ("DATETIME", "('2024-01-31 10:00:00.5')", "TIMESTAMP|2024-01-31 10:00:00.500"),
-        ("DATETIME", "(1700000000)", "BIGINT|1700000000"),
+        ("DATETIME", "(1700000000), (0)", "TIMESTAMP|2023-11-14 22:13:20 1970-01-01 00:00:00"),
+        ("TIMESTAMP", "(1700000000123)", "TIMESTAMP|2023-11-14 22:13:20.123"),
+        ("DATETIME", "(julianday('2024-01-31 18:00'))", "TIMESTAMP|2024-01-31 18:00:00"),
+        (
+            "DATE",
+            "(20240131), ('2024-02-01'), (1706832000)",
+            "DATE|2024-01-31 2024-02-01 2024-02-02",
+        ),
+        ("DATE", "(1999), (2024)", "BIGINT|1999 2024"),
         ("BLOB", "(x'5c00ff'), ('a')", "BLOB|5c00ff 61"),
         ("", "('007'), (7)", "VARCHAR|007 7"),
     ];
@@ -189,10 +199,13 @@ fn no_cache_hides_what_is_only_in_the_log() {
 }
 
 #[test]
-fn a_scan_sees_one_state_of_a_file_that_is_being_written() {
+fn a_statement_sees_one_state_of_a_file_that_is_being_written() {
     for mode in ["WAL", "DELETE"] {
         let fixture = Fixture::new();
-        let fill = format!("CREATE TABLE t (n INT); {SERIES} INSERT INTO t SELECT 0 FROM series");
+        let fill = format!(
+            "CREATE TABLE t (n INT); {SERIES} INSERT INTO t SELECT 0 FROM series;
+             CREATE TABLE other AS SELECT 0 AS n"
+        );
         let writer = fixture.write(
             "a.sqlite",
             &format!("PRAGMA journal_mode = {mode}; PRAGMA synchronous = OFF; {fill}"),
@@ -201,14 +214,17 @@ fn a_scan_sees_one_state_of_a_file_that_is_being_written() {
         let outputs = std::thread::scope(|scope| {
             scope.spawn(move || {
                 while !is_done.load(Ordering::Relaxed) {
-                    let transfer =
-                        "UPDATE t SET n = n + iif(rowid = 1, 1, -1) WHERE rowid IN (1, 20000)";
-                    let _ = writer.execute_batch(transfer);
-                    std::thread::sleep(std::time::Duration::from_millis(1));
+                    let transfer = "BEGIN IMMEDIATE; UPDATE other SET n = n - 2;
+                        UPDATE t SET n = n + 1 WHERE rowid IN (1, 20000); COMMIT";
+                    if writer.execute_batch(transfer).is_err() {
+                        let _ = writer.execute_batch("ROLLBACK");
+                    }
+                    std::thread::sleep(Duration::from_millis(1));
                 }
             });
             let mut command = isolated_swath();
-            let sql = "SELECT sum(n) AS total FROM 'a.sqlite';".repeat(10);
+            let total = "SELECT sum(n) FROM (FROM a.t UNION ALL FROM a.other);";
+            let sql = format!("ATTACH 'a.sqlite'; {}", total.repeat(10));
             let output =
                 command.current_dir(&fixture.dir).args(["-csv", "--no-header", &sql]).output();
             is_done.store(true, Ordering::Relaxed);
@@ -218,6 +234,84 @@ fn a_scan_sees_one_state_of_a_file_that_is_being_written() {
         let totals = String::from_utf8_lossy(&outputs.stdout);
         assert_eq!(Vec::from_iter(totals.split_whitespace()), ["0"; 10], "{mode}: {stderr}");
     }
+}
+
+#[test]
+fn a_read_leaves_the_files_as_they_were() {
+    let fixture = Fixture::new();
+    fixture.write("a.db", &format!("PRAGMA journal_mode = WAL; {SHOP}"));
+    let original = std::fs::read(fixture.dir.path().join("a.db")).expect("a file");
+    for sql in ["ATTACH 'DIR/a.db'", "FROM a.users, a.names", "FROM a.users LIMIT 1", "FROM a.no"] {
+        let _ = fixture.run(sql);
+        assert_eq!(std::fs::read_dir(&fixture.dir).expect("listed").count(), 1, "{sql}");
+    }
+    assert!(std::fs::read(fixture.dir.path().join("a.db")).expect("a file") == original);
+}
+
+#[test]
+fn a_log_beside_a_copy_is_a_part_of_it() {
+    let fixture = Fixture::new();
+    let fill = "PRAGMA journal_mode = WAL; CREATE TABLE t (n INT); INSERT INTO t VALUES (1);
+        PRAGMA wal_checkpoint; INSERT INTO t VALUES (2)";
+    let _writer = fixture.write("live.db", fill);
+    let create = |name: &str| std::fs::File::create(fixture.dir.path().join(name)).expect("a file");
+    let mut archive = zip::ZipWriter::new(create("backup.zip"));
+    for suffix in ["", "-wal"] {
+        let bytes =
+            std::fs::read(fixture.dir.path().join(format!("live.db{suffix}"))).expect("read");
+        create(&format!("copy.db{suffix}")).write_all(&bytes).expect("written");
+        let packed = create(&format!("packed.db{suffix}.gz"));
+        flate2::write::GzEncoder::new(packed, Default::default())
+            .write_all(&bytes)
+            .expect("written");
+        let options = zip::write::SimpleFileOptions::default();
+        archive.start_file(format!("app.db{suffix}"), options).expect("an entry");
+        archive.write_all(&bytes).expect("written");
+    }
+    archive.finish().expect("an archive");
+    for location in ["copy.db", "packed.db.gz", "backup.zip/app.db"] {
+        assert_eq!(
+            fixture.query(&format!("SELECT sum(n) FROM 'DIR/{location}'")),
+            "3",
+            "{location}"
+        );
+    }
+    assert!(!fixture.dir.path().join("copy.db-shm").exists());
+}
+
+#[test]
+fn a_view_is_evaluated_again_and_has_the_mathematical_functions() {
+    let fixture = Fixture::new();
+    fixture.write("a.db", "CREATE VIEW dice AS SELECT random() AS n, sqrt(ceil(8.5)) AS root");
+    let sql = "SELECT max(n), max(root) FROM sqlite_scan('DIR/a.db', 'dice')";
+    let first = fixture.query(sql);
+    assert!(first.ends_with("|3.0") && first != fixture.query(sql), "{first}");
+}
+
+#[test]
+fn a_view_that_never_ends_can_be_canceled() {
+    let fixture = Fixture::new();
+    let endless = "CREATE VIEW slow AS WITH RECURSIVE series(n) AS
+        (SELECT 1 UNION ALL SELECT n + 1 FROM series) SELECT n FROM series LEFT JOIN t USING (n)
+        WHERE n <= 50000";
+    let writer = fixture.write("a.db", &format!("CREATE TABLE t (n INT); {endless}"));
+    let sql = format!("FROM sqlite_scan('{}/a.db', 'slow')", with_slashes(fixture.dir.path()));
+    let handle = Handle::default();
+    let error = std::thread::scope(|scope| {
+        let handle = &handle;
+        scope.spawn(move || {
+            // The scan is running once it blocks a writer.
+            writer.busy_timeout(Duration::ZERO).expect("a setting");
+            while writer.execute_batch("BEGIN EXCLUSIVE; COMMIT").is_ok() {
+                std::thread::sleep(Duration::from_millis(5));
+            }
+            handle.cancel();
+        });
+        let answer = fixture.session.query_stream(&sql, &Params::new(), handle);
+        answer.and_then(|mut rows| rows.try_for_each(|batch| batch.map(drop)))
+    });
+    assert_eq!(error.expect_err("it is stopped").kind(), ErrorKind::Interrupted);
+    fixture.write("a.db", "INSERT INTO t VALUES (1)");
 }
 
 #[test]

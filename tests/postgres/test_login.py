@@ -3,10 +3,11 @@
 import os
 import pwd
 import shutil
+import subprocess
 from urllib.parse import quote
 
 import pytest
-from support import PASSWORD, error, literal, name, rows
+from support import PASSWORD, Postgres, error, literal, name, rows
 
 WHO = "FROM postgres_query('pg', 'SELECT current_user, ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()')"
 ODD_PASSWORD = PASSWORD + " @:/?#%&='\\é"
@@ -117,7 +118,8 @@ def test_sslmode(db, swath, certificates, server_without_tls, mode):
         text += f" sslrootcert={certificates / authority}.crt" if authority else ""
         result = swath.run(attach(text), WHO)[-1]
         if is_accepted:
-            assert rows(result) == [("admin", mode != "disable")], text
+            is_encrypted = needs_tls or (mode == "prefer" and authority != "other")
+            assert rows(result) == [("admin", is_encrypted)], text
         else:
             assert "certificate" in error(result), text
 
@@ -139,3 +141,72 @@ def test_client_certificates_and_the_default_files(db, swath, certificates):
     for source, target in [("ca.crt", "root.crt"), ("client.crt", "postgresql.crt"), ("client.key", "postgresql.key")]:
         shutil.copy(certificates / source, defaults / target)
     assert swath.rows(attach(text), WHO) == [("certified", True)]
+
+
+def test_each_host_has_its_own_password(db, swath, closed_port):
+    path = swath.directory / ".pgpass"
+    path.touch(0o600)
+    text = f"host=127.0.0.1,127.0.0.1 port={closed_port},{db.server.port} dbname={db.name} user=app"
+    path.write_text(f"*:{closed_port}:*:app:{PASSWORD}\n")
+    assert "password" in swath.error(attach(text))
+    path.write_text(f"*:{closed_port}:*:app:wrong\n*:{db.server.port}:*:app:{PASSWORD}\n")
+    assert swath.rows(attach(text), WHO) == [("app", True)]
+    path.chmod(0o644)
+    assert ".pgpass" in swath.error(attach(text))
+
+
+@pytest.mark.parametrize(
+    ("wanted", "is_accepted"),
+    [("primary", True), ("read-only", True), ("prefer-standby", True), ("read-write", False), ("standby", False)],
+)
+def test_target_session_attrs_of_a_read_only_session_on_a_primary(db, swath, wanted, is_accepted):
+    text = pairs(db, f"user=admin options=-cdefault_transaction_read_only=on target_session_attrs={wanted}")
+    assert ("error" not in swath.run(attach(text))[-1]) == is_accepted
+
+
+AUTHORITY = """
+[ca]
+default_ca = own
+[own]
+database = index.txt
+serial = serial
+new_certs_dir = .
+certificate = ca.crt
+private_key = ca.key
+default_md = sha256
+default_days = 1
+default_crl_days = 1
+policy = any
+x509_extensions = leaf
+[any]
+commonName = supplied
+[leaf]
+basicConstraints = CA:FALSE
+"""
+PAST = ["-startdate", "20200101000000Z", "-enddate", "20200102000000Z"]
+
+
+@pytest.mark.parametrize("state", ["valid", "expired", "revoked"])
+def test_only_a_current_certificate_is_accepted(swath, certificates, state):
+    """The certificate has its host only as the common name, and the list is of version 1, as `openssl ca` makes them."""
+    directory = shutil.copytree(certificates, swath.directory / "authority")
+    for file, text in [("ca.conf", AUTHORITY), ("index.txt", ""), ("serial", "01")]:
+        (directory / file).write_text(text)
+    authority = ["ca", "-batch", "-config", "ca.conf"]
+    commands = [
+        ["req", "-new", "-key", "server.key", "-subj", "/CN=db.test", "-out", "server.csr"],
+        [*authority, "-in", "server.csr", "-out", "server.crt", *(PAST if state == "expired" else [])],
+        *([[*authority, "-revoke", "server.crt"]] if state == "revoked" else []),
+        [*authority, "-gencrl", "-out", "root.crl"],
+    ]
+    for command in commands:
+        subprocess.run(["openssl", *command], cwd=directory, check=True, capture_output=True)
+    defaults = swath.directory / ".postgresql"
+    defaults.mkdir()
+    shutil.copy(directory / "ca.crt", defaults / "root.crt")
+    shutil.copy(directory / "root.crl", defaults)
+    with Postgres(directory) as server:
+        for mode in ["require", "verify-ca", "verify-full"]:
+            text = f"host=db.test hostaddr=127.0.0.1 port={server.port} dbname=postgres user=admin sslmode={mode}"
+            result = swath.run(attach(text), WHO)[-1]
+            assert rows(result) == [("admin", True)] if state == "valid" else state in error(result), mode

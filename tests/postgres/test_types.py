@@ -68,6 +68,7 @@ NATIVE = {
     "char(4)": ("VARCHAR", "v::text", ["", "é", "abcd"]),
     "name": ("VARCHAR", AS_TEXT, ["", "é", "n" * 63]),
     "mood": ("VARCHAR", AS_TEXT, ["sad", "it's ok", ""]),
+    "money": ("DECIMAL(38,2)", "v::numeric", ["-92233720368547758.08", "92233720368547758.07"]),
     "positive": ("INTEGER", "v", [1, 2**31 - 1]),
     "small_positive": ("INTEGER", "v", [1, 9]),
 }
@@ -100,7 +101,6 @@ TEXTUAL = {
     "inet": ["192.0.2.1", "192.0.2.1/24", "::1"],
     "macaddr": ["ff:ff:ff:ff:ff:ff"],
     "macaddr8": ["00:00:00:00:00:00:00:01"],
-    "money": ["-92233720368547758.08", "92233720368547758.07"],
     "timetz": ["00:00:00+15:59", "24:00:00-15:59"],
     "int2vector": ["", "1 -32768"],
     "oidvector": ["", "1 4294967295"],
@@ -223,8 +223,9 @@ def test_other_types_arrive_as_their_text(db, swath):
     tables = [f"{kind} values" for kind in TEXTUAL] + [f"{kind} arrays" for kind in TEXTUAL if has_array(db, kind)]
     results = swath.run_each([db.attach], [f"SELECT v FROM pg.{name(table)} ORDER BY id" for table in tables])
     for table, result in zip(tables, results):
-        assert [value for (value,) in rows(result)] == expected_values(db, table, AS_TEXT), table
-        assert result["columns"][0]["type"] == "VARCHAR", table
+        texts = expected_values(db, table.replace(" arrays", " values"), AS_TEXT)
+        expected = ("VARCHAR[]", [texts, [], None]) if table.endswith(" arrays") else ("VARCHAR", texts)
+        assert (result["columns"][0]["type"], [value for (value,) in rows(result)]) == expected, table
 
 
 def test_the_system_catalog_can_be_read(db, swath):

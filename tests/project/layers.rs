@@ -229,7 +229,7 @@ fn only_the_platform_modules_call_one_system() {
 
 #[test]
 fn unsafe_code_is_confined_to_known_files() {
-    const KNOWN: [&str; 8] = [
+    const KNOWN: [&str; 9] = [
         "src/common/cpu.rs",
         "src/common/platform",
         "src/common/string_store.rs",
@@ -237,6 +237,7 @@ fn unsafe_code_is_confined_to_known_files() {
         "src/common/values/dictionary_codes.rs",
         "src/formats/csv/simd",
         "src/formats/parquet/decode",
+        "src/formats/sqlite/system_calls.rs",
         "src/allocator.rs",
     ];
     let unsafe_files: Vec<_> = sources(Path::new("src"))

@@ -292,3 +292,18 @@ fn a_transaction_refuses_a_write_that_it_could_not_undo() {
         assert_eq!(found, count, "{message}");
     }
 }
+
+#[test]
+fn open_cursors_count_against_the_memory_limit() {
+    let server = super::start(Engine::builder().memory("64MB").expect("a size"));
+    let client = Client::connect(&server);
+    let declare = |number| {
+        let rows = "SELECT repeat('x', 1000) || i FROM range(100000) t(i)";
+        client.query(&format!("DECLARE c{number} CURSOR FOR {rows}; FETCH 1 FROM c{number}"))
+    };
+    client.query("BEGIN").expect("a transaction");
+    let refusal = (0..30).find_map(|number| declare(number).err()).expect("a refusal");
+    assert!(refusal.0.contains("out of memory for open cursors"), "{}", refusal.0);
+    client.query("ROLLBACK; BEGIN").expect("a transaction");
+    declare(0).expect("the memory is free again");
+}

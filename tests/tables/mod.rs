@@ -9,6 +9,7 @@ mod delta_create;
 mod delta_maintenance;
 mod delta_read;
 mod delta_writes;
+mod export_database;
 mod file_transactions;
 mod import_database;
 mod isolation;

@@ -143,6 +143,9 @@ fn show(form: ProgressForm, handle: &Handle, stopped: &Receiver<()>, line: &Mute
                 let remaining = progress.remaining().map(|remaining| remaining.as_secs_f64());
                 if let Ok(mut object) = serde_json::to_value(&progress) {
                     object["remaining_seconds"] = remaining.into();
+                    if let Some(step) = handle.step() {
+                        object["step"] = step.into();
+                    }
                     write_stderr(&format!("{object}\n"));
                 }
             }
@@ -153,6 +156,9 @@ fn show(form: ProgressForm, handle: &Handle, stopped: &Receiver<()>, line: &Mute
                         format!("listing and inspecting files  {} s", started.elapsed().as_secs())
                     }
                 };
+                if let Some(step) = handle.step() {
+                    text = format!("{}  {text}", step.replace(char::is_control, " "));
+                }
                 // The terminal may have been resized.
                 let width = terminal_width().unwrap_or(80).saturating_sub(1);
                 // Drop trailing fields, which are separated by two spaces, until the line fits.

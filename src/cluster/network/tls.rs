@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use ballista_core::extension::EndpointOverrideFn;
 use ballista_core::utils::{GrpcClientConfig, create_grpc_client_endpoint};
-use tokio_rustls::rustls::crypto::ring::{self, kx_group};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity, Server, ServerTlsConfig};
 
 use super::key::Key;
@@ -27,16 +26,6 @@ const PING_TIMEOUT: Duration = Duration::from_secs(20);
 /// The hint for a server that fails the handshake for another reason than its key.
 pub(crate) const NOT_A_PEER_HINT: &str =
     "check that this is the address of a scheduler of the same version of swath";
-
-/// Makes all TLS connections of the process offer X25519 first. The default, P-384, takes
-/// milliseconds for each. Only a program may call it: a library leaves that choice to its host.
-pub fn prefer_fast_key_exchange() {
-    #[expect(deprecated, reason = "ring is the one cryptography library that every client shares")]
-    let mut provider = ring::default_provider();
-    provider.kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
-    // This fails only if the process has a provider already.
-    let _ = provider.install_default();
-}
 
 impl Key {
     /// Makes a client endpoint name our version, give up on a frozen server, present the key and

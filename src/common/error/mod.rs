@@ -162,6 +162,8 @@ pub enum Detail {
     WrittenName(String),
     /// A `numeric` of PostgreSQL has more decimal places than the DECIMAL that it is read as.
     LargerScale,
+    /// The format of a write cannot hold the type or a value of this column.
+    UnwritableColumn(String),
 }
 
 /// The delimiters of an error that is encoded as a token; see [`Error::to_token`].
@@ -382,6 +384,15 @@ impl Error {
     pub fn late_nanoseconds(&self) -> Option<&str> {
         self.0.details.iter().find_map(|detail| match detail {
             Detail::LateNanoseconds(column) => Some(column.as_str()),
+            _ => None,
+        })
+    }
+
+    /// See [`Detail::UnwritableColumn`].
+    #[doc(hidden)]
+    pub fn unwritable_column(&self) -> Option<&str> {
+        self.0.details.iter().find_map(|detail| match detail {
+            Detail::UnwritableColumn(column) => Some(column.as_str()),
             _ => None,
         })
     }

@@ -22,6 +22,39 @@ pub fn make_private(_path: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Whether only its owner has access to a file.
+#[cfg(unix)]
+pub fn is_private(path: &Path) -> io::Result<bool> {
+    use std::os::unix::fs::MetadataExt;
+
+    Ok(std::fs::metadata(path)?.mode() & (GROUP | OTHERS) == 0)
+}
+
+#[cfg(windows)]
+pub fn is_private(_path: &Path) -> io::Result<bool> {
+    Ok(true)
+}
+
+/// Whether this process may write to a file and to its directory, and a file that SQLite creates
+/// beside it gets the same owner.
+#[cfg(unix)]
+#[expect(unsafe_code, reason = "a system call")]
+pub fn is_own_and_writable(path: &Path) -> bool {
+    use std::os::unix::fs::MetadataExt;
+
+    // SAFETY: the call has no arguments, and cannot fail.
+    let user = unsafe { libc::geteuid() };
+    let is_writable = |path: &Path| rustix::fs::access(path, rustix::fs::Access::WRITE_OK).is_ok();
+    path.metadata().is_ok_and(|found| user == 0 || user == found.uid())
+        && is_writable(path)
+        && path.parent().is_some_and(is_writable)
+}
+
+#[cfg(windows)]
+pub fn is_own_and_writable(path: &Path) -> bool {
+    path.metadata().is_ok_and(|found| !found.permissions().readonly())
+}
+
 /// Takes access to `path` from those who cannot read all `origins`, because of their modes or
 /// those of the directories above them. A directory that is also above `path` protects both alike.
 /// An origin need not exist yet.

@@ -10,6 +10,7 @@ pub mod identity;
 pub mod locks;
 pub mod open_files;
 pub mod paths;
+pub mod record_locks;
 pub mod rename;
 pub mod root;
 pub mod threads;

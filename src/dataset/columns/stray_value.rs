@@ -130,11 +130,16 @@ impl Dataset {
             [only] => only.clone(),
             all => format!("[{}]", all.join(", ")),
         };
-        let (name, data_type) = (quote_literal(column), sql_type_name(data_type));
-        let options = format!("types => {{{name}: '{data_type}'}}{more}");
-        match has_options {
-            true => format!("add {options} to the options of {function}"),
-            false => format!("{function}({locations}, {options})"),
+        let data_type = sql_type_name(data_type);
+        let options = format!("types => {{{}: '{data_type}'}}{more}", quote_literal(column));
+        match self.sqlite_table() {
+            // It has no options for invalid values.
+            Some(_) if !more.is_empty() => {
+                format!("TRY_CAST(\"{}\" AS {data_type})", column.replace('"', "\"\""))
+            }
+            _ if has_options => format!("add {options} to the options of {function}"),
+            Some(it) => format!("{function}({locations}, {}, {options})", quote_literal(&it.table)),
+            None => format!("{function}({locations}, {options})"),
         }
     }
 }

@@ -61,6 +61,7 @@ impl Dataset {
             options,
             notes: Default::default(),
             in_flight: Default::default(),
+            sqlite: Default::default(),
             cache: None,
             column_cache: None,
             selection: Default::default(),

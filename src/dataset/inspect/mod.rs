@@ -179,6 +179,7 @@ impl Dataset {
             options,
             notes: request.notes.clone(),
             in_flight: request.in_flight.clone(),
+            sqlite: request.storage.sqlite.clone(),
             cache: request.cache.filter(|_| request.uses_zone_maps).cloned(),
             column_cache: request.column_cache.clone(),
             selection: request.selection.clone(),

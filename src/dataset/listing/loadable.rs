@@ -108,7 +108,7 @@ pub fn list_loadable(
             PathKeys::new(options, (location, storage), names, &Notes::default())?.with_hive();
         let mut entries = None;
         for file in listing.files {
-            if file.has_log {
+            if swath_formats::sqlite::is_in_use(&file) {
                 return Err(Error::data("cannot load an SQLite file that is in use")
                     .at(swath_common::error::Place::file(&file.name))
                     .hint("a load knows a file by its bytes, which lack the changes in its -wal file; load it once it is closed, or use INSERT"));

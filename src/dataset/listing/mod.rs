@@ -312,6 +312,8 @@ pub struct StorageContext {
     pub stdin: Option<Arc<StreamSource>>,
     /// The streams that the statement has opened, if there is a statement.
     pub streams: Option<Arc<OpenStreams>>,
+    /// The SQLite transactions of the statement, if there is one.
+    pub sqlite: swath_formats::sqlite::Scope,
     /// The allowed directories.
     pub sandbox: Sandbox,
     /// The object stores for URLs.

@@ -260,6 +260,7 @@ impl DatasetTable {
         let (id, notes) = (self.dataset.id, self.dataset.notes.clone());
         RowSource::new(id, schema, wanted, label, &self.dataset.options.format.csv, notes)
             .with_column_cache(self.dataset.column_cache.clone())
+            .with_scope(self.dataset.sqlite.clone())
     }
 
     fn plan_of(&self, file: &DatasetFile) -> Result<FilePlan> {
@@ -350,8 +351,10 @@ impl TableProvider for DatasetTable {
         Arc::clone(&self.schema)
     }
 
+    /// The optimizer evaluates a view once for each mention.
     fn table_type(&self) -> TableType {
-        TableType::Base
+        let is_view = self.dataset.sqlite_table().is_some_and(|table| table.is_view);
+        if is_view { TableType::View } else { TableType::Base }
     }
 
     fn supports_filters_pushdown(

@@ -196,6 +196,7 @@ impl DataFileOpener {
             options: self.options.clone(),
             notes: self.notes.clone(),
             in_flight: self.in_flight.clone(),
+            sqlite: Default::default(),
             cache: None,
             column_cache: self.column_cache.clone(),
             selection: FileSelection::default(),

@@ -49,6 +49,12 @@ pub(crate) fn creates(
 }
 
 impl Definitions {
+    /// The statement of a file, without the comments around it.
+    fn statement_in(&self, file: &FileId) -> Option<&str> {
+        let text = self.files.get(file)?.as_deref().ok()?;
+        swath_sql::parser::split_statements(text).first().copied()
+    }
+
     /// The changes that create a table or a view.
     pub(crate) fn create_relation(
         &self,
@@ -173,11 +179,19 @@ impl SessionCatalog {
         };
         let Some(entry) = now.relations.get(key) else { return Ok(None) };
         entry.object.clone()?;
-        let text = now.files.get(&entry.file).and_then(|text| text.as_deref().ok());
-        let statements = swath_sql::parser::split_statements(text.unwrap_or_default());
         let show = if entry.file.kind == Kind::Table { as_written } else { str::to_string };
-        Ok(statements.first().copied().map(show))
+        Ok(now.statement_in(&entry.file).map(show))
     }
+}
+
+/// The statements of the catalog's types, and then those of its macros.
+pub(crate) fn stored_macro_definitions(catalog: &SessionCatalog) -> Result<Vec<String>> {
+    let Some(snapshot) = catalog.snapshot() else { return Ok(Vec::new()) };
+    let now = &snapshot.definitions;
+    now.broken_macros.iter().try_for_each(|entry| entry.object.clone().map(drop))?;
+    let mut files = Vec::from_iter(&now.macro_files);
+    files.sort_by_key(|((name, _), _)| swath_sql::macros::type_name(name).is_none());
+    Ok(files.into_iter().filter_map(|(_, file)| now.statement_in(file)).map(String::from).collect())
 }
 
 /// Renames the view with this key. The rest of its file stays, including its base directory.

@@ -22,6 +22,9 @@ pub(crate) struct BoundInputs {
     pub(super) casts: StatementCasts,
     /// The open tables, if it matters how the statement uses their columns.
     pub(crate) inferred: Option<Arc<Inputs>>,
+    /// Whether the statement's own comparisons may involve columns of a PostgreSQL table.
+    #[cfg(feature = "databases")]
+    pub(super) checks_remote_comparisons: bool,
     /// The catalog refers to these only weakly.
     pub(super) hidden_tables: Vec<Arc<dyn TableProvider>>,
 }

@@ -86,6 +86,12 @@ impl Planner<'_> {
             fields.for_each(|field| overrides.record_assignment(field));
         }
         self.guard_against_doubts(&plan);
+        #[cfg(feature = "databases")]
+        if self.inputs.checks_remote_comparisons {
+            for query in writes.iter().map(|query| &query.plan).chain([&plan]) {
+                super::remote_comparisons::check_comparisons(query)?;
+            }
+        }
         match &self.inputs.inferred {
             Some(inputs) => Ok((inputs.review(plan, writes, self)?, types)),
             None => Ok((plan, types)),

@@ -35,6 +35,8 @@ pub(super) mod parameter_types;
 pub(super) mod physical;
 pub(super) mod read_tables;
 pub(super) mod rebind;
+#[cfg(feature = "databases")]
+mod remote_comparisons;
 pub(super) mod resolve;
 pub(super) mod scope;
 mod session_functions;

@@ -19,6 +19,7 @@ use super::statement::Statement;
 use crate::results::answer::{Answer, AnswerStream};
 use crate::runtime::added_keys::NewKeys;
 use crate::runtime::handle::Handle;
+use crate::runtime::moment::Moment;
 use crate::runtime::read_set::ReadSet;
 use crate::runtime::update_check::UpdateCheck;
 
@@ -39,6 +40,8 @@ pub(crate) struct Inherited {
     pub(crate) deferred_keys: Option<Arc<Mutex<Vec<NewKeys>>>>,
     /// Set if its target can have a load record.
     pub(crate) read_tables: Option<ReadTables>,
+    /// Set if all nested statements must see other databases at one moment.
+    pub(crate) moment: Option<Moment>,
 }
 
 pub(crate) trait StartNested: Send + Sync {
@@ -68,10 +71,19 @@ impl Planner<'_> {
     }
 
     /// Runs a nested statement, and returns its whole result.
-    pub(crate) async fn run_nested(&self, statement: Statement, params: &Params) -> Result<Answer> {
+    pub(crate) async fn collect_nested(
+        &self,
+        statement: Statement,
+        params: &Params,
+    ) -> Result<Answer> {
         let _paused = self.executor.timer.pause();
         let stream = self.start_nested(statement, params).await?;
-        let answer = stream.collect_async().await.map_err(without_sql_position)?;
+        stream.collect_async().await.map_err(without_sql_position)
+    }
+
+    /// The same, and its notes become those of this statement.
+    pub(crate) async fn run_nested(&self, statement: Statement, params: &Params) -> Result<Answer> {
+        let answer = self.collect_nested(statement, params).await?;
         answer
             .notes()
             .iter()

@@ -271,6 +271,11 @@ impl Planner<'_> {
         if let Some(load) = self.destination.as_load() {
             self.inputs.sources.iter_mut().for_each(|source| load.apply(source));
         }
+        #[cfg(feature = "databases")]
+        {
+            self.inputs.checks_remote_comparisons =
+                super::remote_comparisons::applies_to(self, statement);
+        }
         bind_information_schema(self, statement).await?;
         if let (Destination::Copy(columns), [source]) =
             (&self.destination, &mut self.inputs.sources[..])

@@ -59,6 +59,7 @@ impl OutcomeKind {
         match statement {
             _ if statement.gives_count() => OutcomeKind::Write,
             SqlStatement::CreateTable(table) if table.query.is_some() => OutcomeKind::Write,
+            SqlStatement::ExportDatabase(_) => OutcomeKind::Write,
             _ if !statement.gives_rows() => OutcomeKind::Nothing,
             SqlStatement::Maintenance(it) if !it.command.only_reads() => OutcomeKind::Write,
             _ => OutcomeKind::Rows,

@@ -17,6 +17,7 @@ use super::restart::Restart;
 use crate::runtime::batches::Message;
 use crate::runtime::executor::Executor;
 use crate::runtime::handle::Handle;
+use crate::runtime::idle::IdleMemory;
 use crate::runtime::shared::block_on;
 
 /// What a result consists of.
@@ -49,6 +50,7 @@ pub struct AnswerStream {
     /// The columns in which the writer of an earlier attempt has met nanoseconds too late.
     nanosecond_columns: Vec<String>,
     started: Instant,
+    idle: IdleMemory,
     pub(crate) origin: Origin,
 }
 
@@ -99,12 +101,18 @@ impl AnswerStream {
             restart: Restart::default(),
             nanosecond_columns: executor.nanosecond_columns.clone(),
             started: executor.started,
+            idle: IdleMemory::default(),
             origin: Origin::default(),
         }
     }
 
     pub(crate) fn with_origin(mut self, origin: Origin) -> Self {
         self.origin = origin;
+        self
+    }
+
+    pub(crate) fn with_idle_memory(mut self, idle: IdleMemory) -> Self {
+        self.idle = idle;
         self
     }
 
@@ -219,7 +227,19 @@ impl AnswerStream {
         self.restart.clone()
     }
 
+    /// Counts what the statement holds against the memory limit, until the stream ends. A server
+    /// calls it before it leaves the stream unread, as for a cursor.
+    ///
+    /// # Errors
+    /// When such streams would hold more than half of the limit.
+    pub fn reserve_memory(&mut self) -> Result<()> {
+        self.idle.reserve()
+    }
+
     fn take(&mut self, message: Option<Message>) -> Option<Result<RecordBatch>> {
+        if !matches!(message, Some(Message::Batch(_))) {
+            self.idle.release();
+        }
         match message {
             Some(Message::Batch(batch)) => {
                 self.has_returned_rows = true;

@@ -68,7 +68,7 @@ impl Runner {
             SqlStatement::Transaction(Commit) => Role::Commit,
             SqlStatement::Transaction(Rollback | RollbackTo(_)) => Role::Rollback,
             SqlStatement::Transaction(_) => Role::Savepoint,
-            SqlStatement::ImportDatabase(_) => Role::Import,
+            SqlStatement::ExportDatabase(_) | SqlStatement::ImportDatabase(_) => Role::Import,
             parsed => match effect_of(&self.session.catalog, parsed) {
                 Effect::Temporary | Effect::Write => Role::Write,
                 Effect::Read | Effect::Setting => Role::Read,

@@ -41,6 +41,7 @@ pub(crate) async fn forward_batches(
             Message::Failed(inputs.locate_error(lease.explain(error), &executor).await)
         }
     };
+    executor.moment.end();
     executor.runtime.engine().flush_caches();
     // A reader that has paused may not take the last message for a long time.
     drop((batches, running, lease));

@@ -9,6 +9,7 @@ mod suspended;
 use std::sync::Arc;
 use std::thread::ThreadId;
 
+use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::Schema;
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -37,6 +38,7 @@ use super::runtime::batches::catch_panic;
 use super::runtime::cancel::Cancellation;
 use super::runtime::executor::Executor;
 use super::runtime::handle::{Handle, OutputPath};
+use super::runtime::idle::IdleMemory;
 use super::runtime::planning_timeout::PlanningTimer;
 use super::runtime::read_set::ReadSet;
 use super::runtime::sampling::{fail_unless_confirmed, prepare_delivery};
@@ -299,9 +301,14 @@ impl Runner {
         let watch = run_watchdog(sender.clone(), cancellation, ended, engine, Arc::clone(&lease));
         drop(self.session.runtime.engine().workers.wait(watch));
         let (executor, inputs) = (planner.executor.clone(), planner.inputs.clone());
+        let first_bytes = first.as_ref().map_or(0, RecordBatch::get_array_memory_size);
+        // The reader and the forwarding task have one batch each.
+        let batch_bytes = (BATCHES_WAITING_MAX + 2) * first_bytes;
+        let idle = IdleMemory::new(&self.session.runtime, lease.account.held_bytes(), batch_bytes);
         let forward =
             forward_batches(first, batches, sender, running, executor, inputs, Arc::clone(&lease));
         drop(lease.spawn(forward));
-        Ok(AnswerStream::new(schema, kind, receiver, &planner.executor).with_types(types))
+        let stream = AnswerStream::new(schema, kind, receiver, &planner.executor);
+        Ok(stream.with_types(types).with_idle_memory(idle))
     }
 }

@@ -29,13 +29,14 @@ use crate::results::restart::Restart;
 use crate::runtime::batches::catch_panic;
 use crate::runtime::cancel::Cancellation;
 use crate::runtime::executor::Executor;
+use crate::runtime::moment::Findings;
 use crate::runtime::planning_timeout::PlanningTimer;
 use crate::runtime::statement_order::Role;
 
 /// Limit (Reading): Restarts of a statement because an inferred type was too narrow
 const WIDENINGS_MAX: usize = 200;
 
-/// Limit (Reading): Restarts of a statement because files changed or a cluster lost its job
+/// Limit (Reading): Restarts of a statement because its files or PostgreSQL tables changed, or a cluster lost its job
 const CHANGES_MAX: usize = 5;
 /// Limit (Writing): Retries of a write because another one committed first
 const CONFLICTS_MAX: usize = 100;
@@ -52,7 +53,7 @@ pub(super) enum Cause {
     ShortSample,
     /// Another writer has committed first.
     Conflict,
-    /// A file has changed during the scan, or a cluster has lost its job.
+    /// A file or a PostgreSQL table has changed meanwhile, or a cluster has lost its job.
     Change,
     /// A value does not fit the type that was inferred for its column.
     NarrowType,
@@ -90,8 +91,7 @@ pub(super) struct Attempts {
     files: FileSelection,
     streams: Arc<OpenStreams>,
     overrides: TypeOverrides,
-    #[cfg(feature = "databases")]
-    numeric_scales: swath_postgres::NumericScales,
+    findings: Findings,
     /// A note for each widened column, and the error that has widened the first.
     widened: Vec<FileNote>,
     first_mismatch: Option<Error>,
@@ -110,8 +110,7 @@ impl Attempts {
             started: Instant::now(),
             counts: HashMap::new(),
             overrides: TypeOverrides::default(),
-            #[cfg(feature = "databases")]
-            numeric_scales: swath_postgres::NumericScales::default(),
+            findings: Findings::default(),
             widened: Vec::new(),
             first_mismatch: None,
             nanosecond_columns: Vec::new(),
@@ -203,7 +202,11 @@ impl Runner {
         loop {
             let mut planner = self.begin_attempt(&attempts, cancellation, timer);
             let work = self.run_attempt(&attempts.statement, &attempts.params, &mut planner);
-            let error = match cancellation.bounded(async { catch_panic(work).await? }).await {
+            let outcome = cancellation.bounded(async { catch_panic(work).await? }).await;
+            if !outcome.as_ref().is_ok_and(AnswerStream::is_running) {
+                planner.executor.moment.end();
+            }
+            let error = match outcome {
                 Ok(stream) if stream.is_running() && role == Role::Read && self.depth == 0 => {
                     let sources = planner.inputs.sources.clone();
                     let query = Suspended::new(&self, attempts, sources, cancellation);
@@ -253,8 +256,11 @@ impl Runner {
             started: attempts.started,
             remote: remote.for_statement(&attempts.statement.text, attempts.statement.index),
             files: attempts.files.clone(),
-            #[cfg(feature = "databases")]
-            snapshots: swath_postgres::Snapshots::new(attempts.numeric_scales.clone()),
+            moment: self
+                .inherited
+                .moment
+                .clone()
+                .unwrap_or_else(|| attempts.findings.begin_moment()),
             nanosecond_columns: attempts.nanosecond_columns.clone(),
             has_far_timestamps: attempts.counts.contains_key(&Cause::FarTimestamp),
             has_coarse_literals: attempts.counts.contains_key(&Cause::FineLiteral),
@@ -267,6 +273,7 @@ impl Runner {
             executor.cancellation.commit_point.fail_on_warnings(&executor.notes);
         }
         executor.storage.streams = Some(Arc::clone(&attempts.streams));
+        executor.storage.sqlite = cancellation.attach_sqlite(&executor.moment.sqlite);
         let mut planner = self.planner(executor);
         planner.ties = if runtime.settings().repeatable { Ties::All } else { Ties::OfFirstGroups };
         planner.overrides = Some(attempts.overrides.clone());

@@ -363,6 +363,7 @@ impl EngineBuilder {
         )?;
         Ok(Arc::new(Inner {
             workers,
+            idle_pool: super::idle::new_pool(self.memory_bytes(), &environment.memory_pool),
             environment,
             column_cache,
             footer_cache,

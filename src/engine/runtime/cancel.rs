@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use swath_common::commit_point::{CommitPoint, interrupted};
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
+use swath_formats::sqlite;
 use swath_functions::bounds::Bounds;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -66,6 +67,11 @@ impl Cancellation {
     /// Makes kernels stop with the statement. Every kind of cancellation closes the commit point.
     pub(crate) fn attach(&self, bounds: Bounds) -> Bounds {
         bounds.until(self.commit_point.clone(), &self.alive)
+    }
+
+    /// The same for the scans of SQLite files.
+    pub(crate) fn attach_sqlite(&self, transactions: &sqlite::Transactions) -> sqlite::Scope {
+        transactions.scope(&self.commit_point, &self.alive)
     }
 
     /// Runs work until it completes, or the statement is canceled or times out.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::interruption::run_interruptibly;
 use swath_dataset::listing::{self, StorageContext};
 use swath_formats::{InputFormat, sqlite};
 use swath_sql::locations::sources::{Purpose, Source, stem};
@@ -33,7 +34,7 @@ impl Database for SqliteFile {
 
 impl SqliteFile {
     /// Those of the first file, if the location has several.
-    fn list_tables(&self, storage: &StorageContext) -> Result<TableNames> {
+    fn list_tables(&self, storage: &StorageContext) -> Result<Vec<sqlite::ListedTable>> {
         let listing = listing::list(std::slice::from_ref(&self.location), storage)?;
         let Some(file) = listing.files.first() else {
             return Err(Error::data(format!("'{}' has no SQLite file", self.location))
@@ -44,8 +45,7 @@ impl SqliteFile {
         {
             return Err(error);
         }
-        let names = sqlite::list_tables(file)?.into_iter();
-        Ok(names.map(|name| (SQLITE_SCHEMA.to_string(), name)).collect())
+        sqlite::list_tables(file)
     }
 }
 
@@ -138,12 +138,47 @@ pub(crate) async fn list_tables(
         tables = postgres.list_tables(executor).await?;
     }
     if let Some(file) = downcast::<SqliteFile>(database) {
-        let storage = executor.storage.clone();
-        tables = blocking(move || file.list_tables(&storage)).await?;
+        tables = list_sqlite_tables(executor, file, |_| true).await?;
     }
     let wanted = schema.join(".");
     tables.retain(|(own, _)| schema.is_empty() || own.eq_ignore_ascii_case(&wanted));
     Ok(tables)
+}
+
+async fn list_sqlite_tables(
+    executor: &Executor,
+    file: Arc<SqliteFile>,
+    is_wanted: fn(&sqlite::ListedTable) -> bool,
+) -> Result<TableNames> {
+    let storage = executor.storage.clone();
+    let commit_point = executor.cancellation.commit_point.clone();
+    let list = move || run_interruptibly(Some(&commit_point), || file.list_tables(&storage));
+    let tables = blocking(list).await?.into_iter().filter(is_wanted);
+    Ok(tables.map(|table| (SQLITE_SCHEMA.to_string(), table.name)).collect())
+}
+
+/// The tables of a database that have rows of their own, unlike views and partitions.
+#[derive(Default)]
+pub(crate) struct StoredTables {
+    pub(crate) tables: TableNames,
+    /// Those that the user may not read.
+    pub(crate) denied: TableNames,
+}
+
+/// Lists the tables for a statement that reads them all, one after the other.
+pub(crate) async fn lock_tables(
+    executor: &Executor,
+    database: Arc<dyn Database>,
+) -> Result<StoredTables> {
+    #[cfg(feature = "databases")]
+    if let Some(postgres) = downcast::<PostgresDatabase>(Arc::clone(&database)) {
+        return postgres.lock_tables(executor).await;
+    }
+    let tables = match downcast::<SqliteFile>(Arc::clone(&database)) {
+        Some(file) => list_sqlite_tables(executor, file, |table| table.has_own_rows).await?,
+        None => list_tables(executor, database, Vec::new()).await?,
+    };
+    Ok(StoredTables { tables, denied: Vec::new() })
 }
 
 /// What a statement reads for a name, if that begins with an attached database.

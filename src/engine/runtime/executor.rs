@@ -28,6 +28,7 @@ use super::batches::Batches;
 use super::borrowed_state::BorrowedState;
 use super::cancel::Cancellation;
 use super::handle::{Handle, PlanRelease, Running, WatchedPlan};
+use super::moment::Moment;
 use super::planning_timeout::PlanningTimer;
 use super::remote::Remote;
 use super::sampling::announce_scans;
@@ -57,8 +58,7 @@ pub(crate) struct Executor {
     /// Which files are inspected, and whether scans have confirmed their layouts.
     pub(crate) files: FileSelection,
     pub(crate) in_flight: InFlight,
-    #[cfg(feature = "databases")]
-    pub(crate) snapshots: swath_postgres::Snapshots,
+    pub(crate) moment: Moment,
     /// Set once rows have been written to a pipe, after which the statement cannot run again.
     pub(crate) has_emitted_rows: Arc<AtomicBool>,
     /// The written columns in which an earlier attempt has met nanoseconds too late.
@@ -94,8 +94,7 @@ impl Executor {
             doubts: DoubtCheck::default(),
             files: FileSelection::default(),
             in_flight: InFlight::default(),
-            #[cfg(feature = "databases")]
-            snapshots: swath_postgres::Snapshots::default(),
+            moment: Moment::default(),
             has_emitted_rows: Arc::default(),
             nanosecond_columns: Vec::new(),
             has_far_timestamps: false,

@@ -32,6 +32,7 @@ struct HandleState {
     running: Mutex<Option<Running>>,
     /// The `refused_bytes` of each account, which close when its last task has ended.
     accounts: Mutex<Vec<watch::Receiver<Option<usize>>>>,
+    step: Mutex<Option<String>>,
     text_width: OnceLock<usize>,
     output_file: OnceLock<OutputPath>,
 }
@@ -116,6 +117,7 @@ impl Default for Handle {
             stop: watch::Sender::new(false),
             running: Mutex::default(),
             accounts: Mutex::default(),
+            step: Mutex::default(),
             text_width: OnceLock::new(),
             output_file: OnceLock::new(),
         }))
@@ -219,6 +221,16 @@ impl Handle {
         };
         running.remote.merge_into(&mut progress);
         Some(progress)
+    }
+
+    /// What [`Handle::progress`] is about, such as `table 2 of 9: orders`.
+    #[doc(hidden)]
+    pub fn step(&self) -> Option<String> {
+        self.0.step.lock().clone()
+    }
+
+    pub(crate) fn set_step(&self, step: Option<String>) {
+        *self.0.step.lock() = step;
     }
 
     /// Sets the source of progress from now on.

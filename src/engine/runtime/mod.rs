@@ -11,6 +11,8 @@ pub(super) mod config;
 pub(super) mod databases;
 pub(super) mod executor;
 pub(super) mod handle;
+pub(super) mod idle;
+pub(super) mod moment;
 pub(super) mod planning_timeout;
 #[cfg(feature = "databases")]
 pub(super) mod postgres;

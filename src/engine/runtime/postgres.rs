@@ -1,11 +1,11 @@
 //! PostgreSQL as a source: which server a session may reach, and with which parameters.
 
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_postgres::{Defaults, PostgresTable, Relation, Server, VARIABLES};
+use swath_postgres::{Defaults, ListedTable, PostgresTable, Relation, Server, VARIABLES};
 use swath_sql::statement::attach::Attach;
 use swath_storage::attachments::{Database, TableNames, downcast};
 
-use super::databases::check_options;
+use super::databases::{StoredTables, check_options};
 use super::executor::Executor;
 
 #[derive(Debug)]
@@ -26,11 +26,33 @@ impl Database for PostgresDatabase {
 }
 
 impl PostgresDatabase {
+    /// The tables and views that the user may read.
     pub(super) async fn list_tables(&self, executor: &Executor) -> Result<TableNames> {
+        let tables = self.list_all(executor).await?.into_iter().filter(|it| it.is_readable);
+        Ok(tables.map(|table| (table.schema, table.name)).collect())
+    }
+
+    /// The tables with rows of their own. The first scan of the statement locks them all.
+    pub(super) async fn lock_tables(&self, executor: &Executor) -> Result<StoredTables> {
+        let mut found = StoredTables::default();
+        for ListedTable { schema, name, has_own_rows, is_readable } in
+            self.list_all(executor).await?
+        {
+            if has_own_rows && is_readable {
+                executor.moment.postgres.plan_lock(&self.server, &schema, &name).await?;
+                found.tables.push((schema, name));
+            } else if has_own_rows {
+                found.denied.push((schema, name));
+            }
+        }
+        Ok(found)
+    }
+
+    async fn list_all(&self, executor: &Executor) -> Result<Vec<ListedTable>> {
         check_allowed(executor, &self.server)?;
-        let mut tables = executor.snapshots.list_tables(&self.server).await?;
+        let mut tables = executor.moment.postgres.list_tables(&self.server).await?;
         if let Some(only) = &self.schema {
-            tables.retain(|(schema, _)| schema.eq_ignore_ascii_case(only));
+            tables.retain(|table| table.schema.eq_ignore_ascii_case(only));
         }
         Ok(tables)
     }
@@ -114,5 +136,6 @@ pub(crate) async fn open_table(executor: &Executor, arguments: &[String]) -> Res
     let zone = executor.runtime.context().copied_config().options().execution.time_zone.clone();
     let zone = zone.as_deref().unwrap_or(swath_common::time_zone::UTC);
     let _paused = executor.timer.pause();
-    PostgresTable::open(&executor.snapshots, &server, &relation, zone, executor.notes.clone()).await
+    PostgresTable::open(&executor.moment.postgres, &server, &relation, zone, executor.notes.clone())
+        .await
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
+use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use swath_common::error::{Error, ErrorKind, Result};
 use swath_dataset::cache::metadata_cache::MetadataCache;
@@ -21,6 +22,8 @@ use super::workers::Workers;
 pub(crate) struct Inner {
     pub(crate) workers: Workers,
     pub(crate) environment: Arc<RuntimeEnv>,
+    /// The part of its memory pool that results with a paused reader may have.
+    pub(crate) idle_pool: Arc<dyn MemoryPool>,
     /// Decoded columns that statements have read more than once.
     pub(crate) column_cache: ColumnCache,
     pub(crate) footer_cache: FooterCache,

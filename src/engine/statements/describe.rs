@@ -176,6 +176,7 @@ async fn plan_schema(
         SqlStatement::CopyTo(_) | SqlStatement::CopyInto(_) => {
             result_schema(!statement.gives_count())?
         }
+        SqlStatement::ExportDatabase(_) => super::export::result_schema(),
         SqlStatement::CreateTable(table) if table.as_copy()?.is_some() => count(DataType::Int64),
         SqlStatement::Change(change)
             if change.verb() == Verb::Insert && names_files(planner, &change.table) =>

@@ -1,4 +1,4 @@
-//! IMPORT DATABASE: runs the `schema.sql` and `load.sql` that DuckDB's EXPORT DATABASE has written.
+//! IMPORT DATABASE: runs the `schema.sql` and `load.sql` that EXPORT DATABASE has written.
 //!
 //! The scripts are read, and their statements run, as nested statements. So the sandbox and the
 //! limits of the session apply to each.
@@ -16,6 +16,7 @@ use swath_common::secrets::mask_option_secrets;
 use swath_common::units::{format_counted, quote_literal};
 use swath_sql::ast::{Ident, ObjectName, build};
 use swath_sql::binder::identifiers::{name_parts, view_key};
+use swath_sql::locations::export::{LOAD_SCRIPT, SCHEMA_SCRIPT};
 use swath_sql::locations::import::{
     ExportedTables, find_qualified_type, select_script, split_script,
 };
@@ -26,9 +27,8 @@ use swath_sql::statement::table_names::DEFAULT_SCHEMA;
 use swath_storage::object_store::shown;
 
 use super::commit::end;
-use super::transaction::begin;
+use super::transaction::SessionGuard;
 use crate::catalog::stored::check_not_database;
-use crate::catalog::transaction::{Modes, TransactionStatus};
 use crate::planner::statement::Statement;
 use crate::planner::{Planned, Planner};
 
@@ -55,41 +55,17 @@ struct Step<'a> {
     statement: Statement,
 }
 
-/// Restores the session when an import ends. A canceled import is dropped at any point.
-struct SessionGuard<'a, 'b> {
-    planner: &'a mut Planner<'b>,
-    search_path: Vec<String>,
-    owns_transaction: bool,
-}
-
-impl Drop for SessionGuard<'_, '_> {
-    fn drop(&mut self) {
-        let catalog = self.planner.catalog;
-        if self.owns_transaction && catalog.transaction_status() != TransactionStatus::Idle {
-            // The statement reports why it has failed, and none of its writes was immediate.
-            let _ = pollster::block_on(tokio::task::unconstrained(end(self.planner, false)));
-        }
-        catalog.set_search_path(std::mem::take(&mut self.search_path));
-    }
-}
-
 pub(super) async fn import_database(planner: &mut Planner<'_>, location: &str) -> Result<Planned> {
     check_not_database(Path::new(location), &planner.executor.storage.sandbox)?;
     let directory = location.trim_end_matches('/');
-    let schema = read_script(planner, &format!("{directory}/schema.sql")).await?;
-    let load = read_script(planner, &format!("{directory}/load.sql")).await?;
+    let schema = read_script(planner, &format!("{directory}/{SCHEMA_SCRIPT}")).await?;
+    let load = read_script(planner, &format!("{directory}/{LOAD_SCRIPT}")).await?;
     let mut tables = ExportedTables::default();
     let definitions = parse_definitions(planner, &schema, &mut tables)?;
     let loads = parse_loads(&load, &tables, directory)?;
 
-    let catalog = planner.catalog;
-    let owns_transaction = catalog.transaction_status() == TransactionStatus::Idle;
-    if owns_transaction {
-        let level = *catalog.default_level.lock();
-        begin(planner, Modes { level, is_read_only: false }).await?;
-        catalog.record_write();
-    }
-    let guard = SessionGuard { planner, search_path: catalog.search_path(), owns_transaction };
+    let level = *planner.catalog.default_level.lock();
+    let guard = SessionGuard::enter(planner, level).await?;
     let (views, others): (Vec<_>, Vec<_>) = definitions
         .into_iter()
         .partition(|step| matches!(step.statement.parsed, SqlStatement::CreateView(_)));
@@ -97,7 +73,7 @@ pub(super) async fn import_database(planner: &mut Planner<'_>, location: &str) -
         run_step(guard.planner, step).await?;
     }
     create_views(guard.planner, views).await?;
-    if owns_transaction {
+    if guard.owns_transaction {
         end(guard.planner, true).await?;
     } else {
         guard.planner.executor.commit()?;
@@ -126,7 +102,7 @@ async fn read_script(planner: &Planner<'_>, location: &str) -> Result<Script> {
     };
     Err(Error::data(format!("cannot import the database: {name} {problem}"))
         .with_code(ErrorCode::UndefinedFile)
-        .hint("name the directory that DuckDB's EXPORT DATABASE has written"))
+        .hint("name the directory that EXPORT DATABASE has written"))
 }
 
 fn parse_definitions<'a>(
@@ -156,6 +132,7 @@ fn parse_definitions<'a>(
                     tables.add(table);
                 }
                 SqlStatement::Comment(_)
+                | SqlStatement::CreateExternalTable(_)
                 | SqlStatement::CreateIndex(_)
                 | SqlStatement::CreateMacro(_)
                 | SqlStatement::CreateSchema { .. }

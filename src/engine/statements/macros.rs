@@ -14,7 +14,7 @@ use swath_sql::statement::{DropObjects, ObjectKind, Statement as SqlStatement};
 use swath_sql::types::type_names::parse_sql_type;
 use swath_storage::catalog::Kind;
 
-use super::stored_definitions::store_macros;
+use super::stored_definitions::{print_definition, split_sources, store_macros};
 use crate::catalog::ddl::{creates, drop_stored};
 use crate::catalog::session_catalog::{SessionCatalog, check_room_for_definition};
 use crate::planner::statement::Statement;
@@ -116,9 +116,13 @@ fn define(
     }
     check_room_for_definition(planner.catalog, &planner.executor.runtime)?;
     planner.executor.commit()?;
-    macros
-        .into_iter()
-        .for_each(|((key, definition), _)| planner.catalog.add_macro(key, definition));
+    let sources = split_sources(source, macros.len());
+    for (((key, mut definition), statement), source) in macros.into_iter().zip(sources) {
+        if !is_temporary {
+            definition.source = source.or_else(|| print_definition(&statement));
+        }
+        planner.catalog.add_macro(key, definition);
+    }
     Ok(Planned::done())
 }
 

@@ -12,6 +12,7 @@ pub(super) mod describe;
 mod drop_relations;
 pub(super) mod effect;
 mod explain;
+mod export;
 mod find_table;
 mod identity;
 mod import;
@@ -90,6 +91,10 @@ async fn dispatch_with_locks(
     if let SqlStatement::ImportDatabase(directory) = &statement.parsed {
         Access::resolve(planner, &mut statement.parsed.clone())?;
         return Box::pin(import::import_database(planner, directory)).await;
+    }
+    if let SqlStatement::ExportDatabase(export) = &statement.parsed {
+        Access::resolve(planner, &mut statement.parsed.clone())?;
+        return Box::pin(export::export_database(planner, export)).await;
     }
     enter_catalog(planner.catalog, &mut planner.executor)?;
     let mut statement = Box::new(statement.clone());
@@ -203,6 +208,7 @@ async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<
             Box::pin(maintain::plan_maintenance(planner, maintenance, request)).await
         }
         SqlStatement::Declared(_)
+        | SqlStatement::ExportDatabase(_)
         | SqlStatement::ImportDatabase(_)
         | SqlStatement::Transaction(_) => Err(Error::internal("the statement has no handler")),
         SqlStatement::NoEffect(note) => {

@@ -54,12 +54,12 @@ pub(super) fn store_macros(
     if_exists: IfExists,
 ) -> Result<()> {
     let persistent = &planner.catalog.open_snapshot()?.catalog;
-    let overloads = source.filter(|_| macros.len() > 1).and_then(|it| split_overloads(it).ok());
-    let text = |(idx, (_, statement)): (usize, &NewMacro)| {
-        let source = overloads.iter().flatten().nth(idx).map(String::as_str).or(source);
+    let text = |((_, statement), source): (&NewMacro, Option<String>)| {
+        let source = source.as_deref();
         definition_text(planner.resolver(), Kind::Macro, statement, source, &persistent.store)
     };
-    let definition_sqls = macros.iter().enumerate().map(text).collect::<Result<Vec<_>>>()?;
+    let sources = split_sources(source, macros.len());
+    let definition_sqls = macros.iter().zip(sources).map(text).collect::<Result<Vec<_>>>()?;
     let keys = || macros.iter().map(|((key, _), _)| key);
     persistent.commit(None, &planner.executor, |now| {
         let mut changes = Vec::new();
@@ -70,6 +70,29 @@ pub(super) fn store_macros(
     })?;
     planner.catalog.retain_macros(|known| keys().all(|key| key != known));
     Ok(())
+}
+
+/// The text as written of each of the `count` overloads that a statement defines.
+pub(super) fn split_sources(source: Option<&str>, count: usize) -> Vec<Option<String>> {
+    match source {
+        Some(text)
+            if count > 1
+                && let Ok(overloads) = split_overloads(text) =>
+        {
+            (0..count).map(|position| overloads.get(position).cloned()).collect()
+        }
+        Some(text) if count == 1 => vec![Some(text.to_string())],
+        _ => vec![None; count],
+    }
+}
+
+pub(super) fn print_definition(definition: &SqlStatement) -> Option<String> {
+    match definition {
+        SqlStatement::CreateMacro(create) => Some(create.to_string()),
+        SqlStatement::CreateType(create) => Some(create.to_string()),
+        SqlStatement::CreateView(view) => Some(view.to_string()),
+        _ => None,
+    }
 }
 
 /// The text of a definition: as it was written if that has the same meaning, and otherwise printed.
@@ -90,12 +113,7 @@ fn definition_text(
         true => base_line(store.base_directory())?,
         false => String::new(),
     };
-    let printed = match definition {
-        SqlStatement::CreateMacro(create) => create.to_string(),
-        SqlStatement::CreateType(create) => create.to_string(),
-        SqlStatement::CreateView(view) => view.to_string(),
-        _ => return Err(not_storable(kind)),
-    };
+    let printed = print_definition(definition).ok_or_else(|| not_storable(kind))?;
     check_no_secret(kind, &printed)?;
     // Its comments are stored too. If one has a secret, the printed text serves instead.
     let source = source.filter(|text| check_no_secret(kind, text).is_ok());

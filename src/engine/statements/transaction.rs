@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_sql::statement::Statement as SqlStatement;
-use swath_sql::statement::transaction::TransactionControl;
+use swath_sql::statement::transaction::{IsolationLevel, TransactionControl};
 
 use super::access::{Access, Action, Home};
 use super::commit::end;
@@ -54,11 +54,43 @@ pub(super) async fn run_control(
     Ok(Planned::done())
 }
 
-pub(super) async fn begin(planner: &Planner<'_>, modes: Modes) -> Result<()> {
+async fn begin(planner: &Planner<'_>, modes: Modes) -> Result<()> {
     let files = Arc::default();
     planner.catalog.begin(modes, Arc::clone(&files)).await?;
     *planner.executor.runtime.transaction.lock() = Some(files);
     Ok(())
+}
+
+/// The transaction of a statement that runs others. It restores the session when that ends, which a
+/// canceled one does at any point.
+pub(super) struct SessionGuard<'a, 'b> {
+    pub(super) planner: &'a mut Planner<'b>,
+    search_path: Vec<String>,
+    /// False if the session had a transaction already.
+    pub(super) owns_transaction: bool,
+}
+
+impl<'a, 'b> SessionGuard<'a, 'b> {
+    pub(super) async fn enter(planner: &'a mut Planner<'b>, level: IsolationLevel) -> Result<Self> {
+        let catalog = planner.catalog;
+        let owns_transaction = catalog.transaction_status() == TransactionStatus::Idle;
+        if owns_transaction {
+            begin(planner, Modes { level, is_read_only: false }).await?;
+            catalog.record_write();
+        }
+        Ok(SessionGuard { planner, search_path: catalog.search_path(), owns_transaction })
+    }
+}
+
+impl Drop for SessionGuard<'_, '_> {
+    fn drop(&mut self) {
+        let catalog = self.planner.catalog;
+        if self.owns_transaction && catalog.transaction_status() != TransactionStatus::Idle {
+            // The statement reports why it has failed, and none of its writes was immediate.
+            let _ = pollster::block_on(tokio::task::unconstrained(end(self.planner, false)));
+        }
+        catalog.set_search_path(std::mem::take(&mut self.search_path));
+    }
 }
 
 /// Checks that a statement may start. Returns whether its failure would fail a transaction.

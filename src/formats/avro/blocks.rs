@@ -169,8 +169,8 @@ fn decompress_snappy(bytes: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
     Ok(())
 }
 
-fn push_length(bytes: &mut Vec<u8>, len: usize) {
-    let mut zigzag = 2 * len as u64;
+pub(super) fn push_length(bytes: &mut Vec<u8>, len: u64) {
+    let mut zigzag = 2 * len;
     while zigzag >= 0x80 {
         bytes.push(zigzag as u8 | 0x80);
         zigzag >>= 7;
@@ -183,7 +183,7 @@ pub(super) fn plain_header(schema: &str) -> Vec<u8> {
     let mut header = MAGIC.to_vec();
     push_length(&mut header, 1);
     for text in ["avro.schema", schema] {
-        push_length(&mut header, text.len());
+        push_length(&mut header, text.len() as u64);
         header.extend_from_slice(text.as_bytes());
     }
     push_length(&mut header, 0);
@@ -194,7 +194,7 @@ pub(super) fn plain_header(schema: &str) -> Vec<u8> {
 /// What precedes and follows the records of a block in that file.
 pub(super) fn plain_frame(row_count: usize, len: usize) -> (Vec<u8>, [u8; SYNC_LEN]) {
     let mut before = Vec::new();
-    push_length(&mut before, row_count);
-    push_length(&mut before, len);
+    push_length(&mut before, row_count as u64);
+    push_length(&mut before, len as u64);
     (before, [0; SYNC_LEN])
 }

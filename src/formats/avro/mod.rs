@@ -5,6 +5,8 @@
 //! [`blocks`] has verified and decompressed.
 
 mod blocks;
+mod rewrite;
+mod schema;
 mod types;
 
 use std::collections::BTreeMap;
@@ -12,12 +14,14 @@ use std::io::{BufRead, BufReader, Read};
 use std::sync::Arc;
 
 use arrow_avro::reader::{ReaderBuilder, read_header_info};
-use datafusion::arrow::array::{RecordBatch, new_empty_array};
+use datafusion::arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions, new_empty_array};
+use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
-use swath_common::error::{Error, Result};
+use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::logical_type::LogicalType;
 
 use self::blocks::{Blocks, Chunk, Codec, SYNC_LEN};
+use self::schema::{Column, Schema};
 use super::compression::Compression;
 use super::csv::Depth;
 use super::csv::dialect::Dialect;
@@ -76,7 +80,8 @@ impl FileFormat for AvroFormat {
         let header = Header::read(file, &mut read_start(file, compression)?)?;
         let columns = catch_panic(|| header.columns());
         let columns = columns.map_err(|error| file_error(&file.name, INVALID, &error))?;
-        let uuids = header.uuid_columns.into_iter().map(|name| (name, LogicalType::Uuid));
+        let uuids = header.schema.columns.into_iter().filter(|column| column.is_uuid);
+        let uuids = uuids.map(|column| (column.name, LogicalType::Uuid));
         let details = FormatDetails::Typed(BTreeMap::from_iter(uuids));
         Ok(FileLayout { format: InputFormat::Avro, compression, columns, details, notes: vec![] })
     }
@@ -108,14 +113,13 @@ impl FileFormat for AvroFormat {
             blocks.skip_to_first().map_err(|error| Error::io("read", &file.name, &error))?;
         }
         let wanted = Vec::from_iter(request.columns.iter().map(|it| layout.source_of(it)));
-        let projection = header.choose_projection(&wanted, layout.columns.len());
-        let locate = |column: &usize| projection.iter().position(|decoded| decoded == column);
+        let decoder = Decoder::new(header.schema, &wanted);
+        let decoder = decoder.map_err(|error| error.at(Place::file(&file.name)))?;
+        let locate = |column: &usize| decoder.columns.iter().position(|it| it == column);
         let sources = wanted.iter().map(|column| column.as_ref().and_then(locate)).collect();
-        let is_whole = projection.len() == layout.columns.len();
-        let projection = if is_whole { None } else { Some(projection) };
         let batch_rows = request.batch_rows;
         let mut next_batch = move || match blocks.next_chunk(batch_rows)? {
-            Some(chunk) => header.decode(&chunk, projection.as_deref()).map(Some),
+            Some(chunk) => decoder.decode(&chunk).map(Some),
             None => Ok(None),
         };
         let batches = std::iter::from_fn(move || catch_panic(&mut next_batch).transpose());
@@ -154,70 +158,105 @@ struct Header {
     len_bytes: u64,
     sync: [u8; SYNC_LEN],
     codec: Codec,
-    /// The header of an uncompressed file with the same records.
-    for_decoder: Vec<u8>,
-    uuid_columns: Vec<String>,
+    schema: Schema,
 }
 
 impl Header {
     fn read(file: &SourceFile, input: &mut impl BufRead) -> Result<Self> {
         let read = catch_panic(|| {
             let info = read_header_info(input)?;
-            let (schema, uuid_columns) = types::prepare_schema(&info.writer_schema()?.json_string)?;
             Ok(Header {
                 len_bytes: info.header_len(),
                 sync: info.sync(),
                 codec: info.compression()?,
-                for_decoder: blocks::plain_header(&schema),
-                uuid_columns,
+                schema: Schema::parse(&info.writer_schema()?.json_string)?,
             })
         });
         read.map_err(|error| file_error(&file.name, INVALID, &error))
     }
 
+    /// A column that cannot be read is a BLOB.
     fn columns(&self) -> Result<Vec<FileColumn>, ArrowError> {
-        let schema = ReaderBuilder::new().build(self.for_decoder.as_slice())?.schema();
-        let columns = schema.fields().iter().map(|field| {
-            let empty = types::normalize(&new_empty_array(field.data_type()))?;
-            let found = Found::Typed(empty.data_type().clone());
-            Ok(FileColumn { name: field.name().clone(), found })
+        let readable = self.schema.readable_columns();
+        let header = blocks::plain_header(&self.schema.format_for_decoder(&readable));
+        let decoded = ReaderBuilder::new().build(header.as_slice())?.schema();
+        let mut fields = decoded.fields().iter();
+        let columns = self.schema.columns.iter().map(|column| {
+            let field = if column.obstacle.is_none() { fields.next() } else { None };
+            let empty = new_empty_array(field.map_or(&DataType::Binary, |it| it.data_type()));
+            let found = Found::Typed(normalize(column, &empty)?.data_type().clone());
+            Ok(FileColumn { name: column.name.clone(), found })
         });
         columns.collect()
     }
+}
 
-    /// The columns to decode, in order. There is at least one, so that damage is noticed. The
-    /// decoder cannot skip a column that defines a type for a later one.
-    fn choose_projection(&self, wanted: &[Option<usize>], column_count: usize) -> Vec<usize> {
+fn normalize(column: &Column, array: &ArrayRef) -> Result<ArrayRef, ArrowError> {
+    if column.is_uuid { types::normalize_uuids(array) } else { types::normalize(array) }
+}
+
+/// Turns chunks into batches of some columns.
+struct Decoder {
+    schema: Schema,
+    /// Their positions, in order.
+    columns: Vec<usize>,
+    /// Whether the records need no [`rewrite`].
+    is_plain: bool,
+    /// The header of an uncompressed file with the records that `arrow-avro` gets.
+    header: Vec<u8>,
+}
+
+impl Decoder {
+    fn new(schema: Schema, wanted: &[Option<usize>]) -> Result<Self> {
         let mut columns = Vec::from_iter(wanted.iter().flatten().copied());
         columns.sort_unstable();
         columns.dedup();
-        if columns.is_empty() {
+        for Column { name, obstacle, .. } in columns.iter().map(|at| &schema.columns[*at]) {
+            if let Some(obstacle) = obstacle {
+                let quoted = name.replace('"', "\"\"");
+                return Err(Error::data(format!("cannot read column `{name}`: {obstacle}"))
+                    .with_code(ErrorCode::FeatureNotSupported)
+                    .hint(format!("to read the others: SELECT * EXCLUDE (\"{quoted}\")")));
+            }
+        }
+        let is_plain = schema.is_plain();
+        // Damage is noticed only while some column is decoded.
+        if is_plain && columns.is_empty() {
             columns.push(0);
         }
-        let builder = ReaderBuilder::new().with_projection(columns.clone());
-        let reader = catch_panic(|| builder.build(self.for_decoder.as_slice()));
-        if reader.is_ok() { columns } else { (0..column_count).collect() }
+        let stored = if is_plain { &schema.readable_columns() } else { &columns };
+        let header = blocks::plain_header(&schema.format_for_decoder(stored));
+        Ok(Decoder { schema, columns, is_plain, header })
     }
 
-    fn decode(
-        &self,
-        chunk: &Chunk,
-        projection: Option<&[usize]>,
-    ) -> Result<RecordBatch, ArrowError> {
-        // The block declares twice its records, so that the decoder goes on if bytes remain.
-        let (before, after) = blocks::plain_frame(2 * chunk.row_count, chunk.bytes.len());
-        let file = self.for_decoder.chain(&*before).chain(&*chunk.bytes).chain(&after[..]);
+    fn decode(&self, chunk: &Chunk) -> Result<RecordBatch, ArrowError> {
         let mut builder = ReaderBuilder::new().with_batch_size(chunk.row_count);
-        if let Some(columns) = projection {
-            builder = builder.with_projection(columns.to_vec());
+        let mut bytes = &chunk.bytes;
+        let rewritten;
+        if !self.is_plain {
+            rewritten =
+                rewrite::rewrite_records(&self.schema, bytes, chunk.row_count, &self.columns)
+                    .map_err(|fault| chunk.damaged(&fault))?;
+            bytes = &rewritten;
+        } else if self.columns.len() < self.schema.columns.len() {
+            builder = builder.with_projection(self.columns.clone());
         }
-        let mut reader = builder.build(file)?;
+        if self.columns.is_empty() {
+            let options = RecordBatchOptions::new().with_row_count(Some(chunk.row_count));
+            let schema = Arc::new(datafusion::arrow::datatypes::Schema::empty());
+            return RecordBatch::try_new_with_options(schema, Vec::new(), &options);
+        }
+        // The block declares twice its records, so that the decoder goes on if bytes remain.
+        let (before, after) = blocks::plain_frame(2 * chunk.row_count, bytes.len());
+        let mut reader =
+            builder.build(self.header.chain(&*before).chain(&**bytes).chain(&after[..]))?;
         let batch = reader.next().transpose().map_err(|error| chunk.damaged(&error))?;
         match (batch, reader.next()) {
             (Some(batch), None) if batch.num_rows() == chunk.row_count => {
-                let schema = batch.schema();
-                let columns = schema.fields().iter().zip(batch.columns());
-                let columns = columns.map(|(field, it)| Ok((field.name(), types::normalize(it)?)));
+                let columns = self.columns.iter().map(|at| &self.schema.columns[*at]);
+                let columns = columns.zip(batch.columns());
+                let columns =
+                    columns.map(|(column, it)| Ok((&column.name, normalize(column, it)?)));
                 RecordBatch::try_from_iter(columns.collect::<Result<Vec<_>, ArrowError>>()?)
             }
             _ => Err(chunk.damaged(&"the number of records is wrong")),

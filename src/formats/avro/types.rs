@@ -1,54 +1,36 @@
 //! The types of Avro columns, where they differ from those that `arrow-avro` gives.
 //!
-//! A UUID stays a string, and an enum becomes one. A union of several types becomes a struct with a
-//! field for each, of which one is set. Names of types and documentation are dropped, so that the
-//! columns of two versions of a schema have equal types.
+//! A UUID and an enum become strings. A union of numbers becomes a number, and one of other types a
+//! struct with a field for each, of which one is set. Names of types and documentation are dropped,
+//! so that the columns of two versions of a schema have equal types.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, ListArray, MapArray, StructArray, UnionArray,
+    Array, ArrayRef, AsArray, ListArray, MapArray, NullArray, StringArray, StructArray, UnionArray,
 };
-use datafusion::arrow::compute::{cast, union_extract};
-use datafusion::arrow::datatypes::{DataType, Field, Fields, UnionFields};
+use datafusion::arrow::compute::kernels::zip::zip;
+use datafusion::arrow::compute::{cast, is_not_null, union_extract};
+use datafusion::arrow::datatypes::{DataType, Field, Fields, Int64Type, UnionFields};
 use datafusion::arrow::error::ArrowError;
-use serde_json::{Value, json};
+use swath_common::error::{Error, ErrorCode};
+use swath_common::values::uuid_text::parse_uuid;
+use uuid::Uuid;
 
-/// The schema to decode with, and the columns that are UUIDs. A file whose values are not records
-/// gets one column.
-pub(super) fn prepare_schema(text: &str) -> Result<(String, Vec<String>), ArrowError> {
-    let invalid = |error| ArrowError::ParseError(format!("the schema is not JSON: {error}"));
-    let mut schema: Value = serde_json::from_str(text).map_err(invalid)?;
-    if schema["type"] != "record" {
-        let fields = json!([{"name": "value", "type": schema}]);
-        schema = json!({"type": "record", "name": "swath_row", "fields": fields});
-    }
-    let is_uuid = |field: &&Value| match &field["type"] {
-        Value::Array(members) => members.iter().all(|it| is_uuid_string(it) || it == "null"),
-        single => is_uuid_string(single),
-    };
-    let fields = schema["fields"].as_array().into_iter().flatten();
-    let names = fields.filter(is_uuid).filter_map(|field| field["name"].as_str());
-    let names = names.map(str::to_string).collect();
-    keep_uuids_as_strings(&mut schema);
-    Ok((schema.to_string(), names))
-}
-
-fn is_uuid_string(schema: &Value) -> bool {
-    schema["logicalType"] == "uuid" && schema["type"] == "string"
-}
-
-fn keep_uuids_as_strings(schema: &mut Value) {
-    match schema {
-        _ if is_uuid_string(schema) => *schema = json!("string"),
-        Value::Array(items) => items.iter_mut().for_each(keep_uuids_as_strings),
-        Value::Object(members) => {
-            // Only a reader with another schema needs a default, and the decoder rejects some.
-            members.remove("default");
-            members.values_mut().for_each(keep_uuids_as_strings);
+/// A column of UUIDs as we print them. A string that is none stays as it is.
+pub(super) fn normalize_uuids(array: &ArrayRef) -> Result<ArrayRef, ArrowError> {
+    let array = normalize(array)?;
+    let strings: StringArray = match array.as_string_opt::<i32>() {
+        Some(strings) => {
+            let print = |text: &str| parse_uuid(text).map_or(text.into(), |it| it.to_string());
+            strings.iter().map(|text| text.map(print)).collect()
         }
-        _ => {}
-    }
+        None => {
+            let print = |bytes: &[u8]| Uuid::from_slice(bytes).ok().map(|it| it.to_string());
+            array.as_binary::<i32>().iter().map(|bytes| bytes.and_then(print)).collect()
+        }
+    };
+    Ok(Arc::new(strings))
 }
 
 pub(super) fn normalize(array: &ArrayRef) -> Result<ArrayRef, ArrowError> {
@@ -79,7 +61,7 @@ pub(super) fn normalize(array: &ArrayRef) -> Result<ArrayRef, ArrowError> {
             let nulls = map.nulls().cloned();
             Arc::new(MapArray::try_new(entry, map.offsets().clone(), pairs, nulls, false)?)
         }
-        DataType::Union(members, _) => union_to_struct(array.as_union(), members)?,
+        DataType::Union(members, _) => convert_union(array.as_union(), members)?,
         _ => Arc::clone(array),
     })
 }
@@ -88,15 +70,38 @@ fn named_fields<'a>(names: impl Iterator<Item = &'a String>, columns: &[ArrayRef
     names.zip(columns).map(|(name, it)| Field::new(name, it.data_type().clone(), true)).collect()
 }
 
-fn union_to_struct(union: &UnionArray, members: &UnionFields) -> Result<ArrayRef, ArrowError> {
+fn convert_union(union: &UnionArray, members: &UnionFields) -> Result<ArrayRef, ArrowError> {
     let members = members.iter().filter(|(_, member)| !member.data_type().is_null());
     let names = Vec::from_iter(members.map(|(_, member)| member.name()));
     let columns = names.iter().map(|name| normalize(&union_extract(union, name)?));
     let columns = columns.collect::<Result<Vec<_>, _>>()?;
-    if let [only] = &columns[..] {
-        return Ok(Arc::clone(only));
+    let is_number =
+        |column: &ArrayRef| column.data_type().is_integer() || column.data_type().is_floating();
+    match &columns[..] {
+        [] => return Ok(Arc::new(NullArray::new(union.len()))),
+        [only] => return Ok(Arc::clone(only)),
+        several if several.iter().all(is_number) => return merge_numbers(several),
+        _ => {}
     }
     let fields = named_fields(names.into_iter(), &columns);
     let nulls = union.logical_nulls();
     Ok(Arc::new(StructArray::try_new_with_length(fields, columns, nulls, union.len())?))
+}
+
+/// The one of several columns that is set in each row, as a BIGINT or a DOUBLE.
+fn merge_numbers(columns: &[ArrayRef]) -> Result<ArrayRef, ArrowError> {
+    let has_fractions = columns.iter().any(|column| column.data_type().is_floating());
+    let integers = columns.iter().filter_map(|column| column.as_primitive_opt::<Int64Type>());
+    let is_changed = |number: &i64| *number as f64 as i128 != i128::from(*number);
+    if has_fractions && let Some(number) = integers.flatten().flatten().find(is_changed) {
+        let message = format!("cannot read {number} in a union of numbers: DOUBLE would change it");
+        let error = Error::data(message).with_code(ErrorCode::NumericOutOfRange);
+        return Err(ArrowError::ExternalError(Box::new(error)));
+    }
+    let data_type = if has_fractions { DataType::Float64 } else { DataType::Int64 };
+    let mut merged = cast(&columns[0], &data_type)?;
+    for column in &columns[1..] {
+        merged = zip(&is_not_null(column)?, &cast(column, &data_type)?, &merged)?;
+    }
+    Ok(merged)
 }

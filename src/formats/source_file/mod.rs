@@ -8,6 +8,8 @@
 mod open_file;
 mod private_copy;
 mod read;
+#[cfg(feature = "sqlite")]
+mod sibling;
 mod small_files;
 mod spool;
 mod stream;
@@ -16,6 +18,7 @@ mod version;
 use std::fs::Metadata;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use swath_common::platform::identity::Inode;
@@ -48,6 +51,8 @@ pub struct SourceFile {
     changed_ns: i128,
     /// When the identity was read, or 0 if there is none.
     listed_ns: i128,
+    /// See [`SourceFile::forbid_caching`].
+    is_uncacheable: AtomicBool,
     /// The contents of a small file, after the first read.
     small: OnceLock<Box<CachedContents>>,
     /// The text of a small compressed file, if inspection has kept it for the scan.
@@ -87,6 +92,7 @@ impl SourceFile {
             bytes: Backing::Local(path, sandbox),
             changed_ns: log_changed_ns.unwrap_or(0).max(inode.changed_ns),
             listed_ns: now_ns(),
+            is_uncacheable: AtomicBool::new(false),
             small: OnceLock::new(),
             decompressed: OnceLock::new(),
             #[cfg(feature = "excel")]
@@ -107,6 +113,7 @@ impl SourceFile {
             has_log: false,
             changed_ns: 0,
             listed_ns: now_ns(),
+            is_uncacheable: AtomicBool::new(false),
             small: OnceLock::new(),
             decompressed: OnceLock::new(),
             #[cfg(feature = "excel")]
@@ -123,6 +130,7 @@ impl SourceFile {
             has_log: false,
             changed_ns: 0,
             listed_ns: 0,
+            is_uncacheable: AtomicBool::new(false),
             small: OnceLock::new(),
             decompressed: OnceLock::new(),
             #[cfg(feature = "excel")]
@@ -148,6 +156,7 @@ impl SourceFile {
             has_log: false,
             changed_ns: 0,
             listed_ns: 0,
+            is_uncacheable: AtomicBool::new(false),
             small: OnceLock::new(),
             decompressed: OnceLock::new(),
             #[cfg(feature = "excel")]
@@ -167,6 +176,7 @@ impl SourceFile {
             changed_ns: archive.changed_ns,
             listed_ns: archive.listed_ns,
             bytes: Backing::Member(Box::new(Member::new(archive, entry))),
+            is_uncacheable: AtomicBool::new(false),
             small: OnceLock::new(),
             decompressed: OnceLock::new(),
             #[cfg(feature = "excel")]

@@ -5,6 +5,7 @@
 
 use std::fs::Metadata;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use swath_common::platform::identity::Inode;
@@ -68,7 +69,7 @@ impl SourceFile {
     /// The cache key of this version of the file, or `None` if nothing about it may be cached.
     pub fn state_key(&self) -> Option<String> {
         let Identity { len, modified_ns, inode: (device, inode) } = self.identity;
-        let address = self.outermost().address().filter(|_| self.has_state())?;
+        let address = self.has_state().then(|| self.outermost().address())??;
         let changed_ns = self.changed_ns;
         Some(format!("{address}\n{len} {modified_ns} {changed_ns} {device} {inode}"))
     }
@@ -76,12 +77,22 @@ impl SourceFile {
     /// Whether data about this version may be cached, that is, whether it has a
     /// [`SourceFile::state_key`].
     pub fn has_state(&self) -> bool {
+        if self.is_uncacheable.load(Ordering::Relaxed) {
+            return false;
+        }
         match &self.bytes {
             Backing::Local(path, _) => path.to_str().is_some() && !self.has_log,
             Backing::Object(object) => object.has_state() && self.address().is_some(),
             Backing::Member(member) => member.archive.has_state(),
             Backing::Stream(_) | Backing::PrivateCopy(_) => false,
         }
+    }
+
+    /// For an inspection that finds that the rows can change while the file does not. Its layout is
+    /// then not cached either, so each statement finds that again.
+    #[cfg(feature = "sqlite")]
+    pub(crate) fn forbid_caching(&self) {
+        self.is_uncacheable.store(true, Ordering::Relaxed);
     }
 
     /// The identity and the status change time. The latter is needed because a copy may have the

@@ -1,7 +1,7 @@
 //! Infers the column types of an SQLite table from its first rows and its declared types.
 //!
-//! A declared type decides only that a column is text, and the type of one without values. A later
-//! value that does not fit widens its column, as in a text file.
+//! A declared type decides that a column is text, that its numbers are dates, and the type of one
+//! without values. A later value that does not fit widens its column, as in a text file.
 
 use std::sync::Arc;
 
@@ -10,7 +10,9 @@ use rusqlite::types::ValueRef;
 use swath_common::error::Result;
 use swath_common::values::parse::{Notation, is_null_word};
 
+use super::SqliteLayout;
 use super::database::{Database, quote_name};
+use super::dates::{Number, Unit, are_dates, format_time};
 use crate::compression::Compression;
 use crate::source_file::SourceFile;
 use crate::text::type_inference::Evidence;
@@ -55,6 +57,8 @@ struct Column {
     declared: Declared,
     evidence: Evidence,
     has_blobs: bool,
+    /// Those of a column that is declared to hold dates.
+    numbers: Vec<Number>,
 }
 
 impl Column {
@@ -63,6 +67,12 @@ impl Column {
             (ValueRef::Null, _) => {}
             (ValueRef::Blob(_), _) => self.has_blobs = true,
             (_, Declared::Text) => self.evidence.force_text(),
+            (ValueRef::Integer(number), Declared::Date | Declared::Timestamp) => {
+                self.numbers.push(Number::Integer(number));
+            }
+            (ValueRef::Real(number), Declared::Date | Declared::Timestamp) => {
+                self.numbers.push(Number::Real(number));
+            }
             (ValueRef::Integer(0 | 1), Declared::Boolean) => {
                 self.evidence.observe("true", notation)
             }
@@ -80,6 +90,25 @@ impl Column {
                 text => self.evidence.observe_text(text, notation),
             },
         }
+    }
+
+    /// Takes the numbers for dates where they can be. Returns their coarsest unit.
+    fn observe_numbers(&mut self) -> Unit {
+        let unit = Unit::find_coarsest(&self.numbers);
+        let are_dates = are_dates(&self.numbers);
+        for number in &self.numbers {
+            match (number.to_time(unit), number) {
+                (Some(time), _) if are_dates => {
+                    let text = format_time(time, self.declared == Declared::Date);
+                    self.evidence.observe_text(&text, &Notation::default());
+                }
+                (_, Number::Integer(number)) => {
+                    self.evidence.observe_number(itoa::Buffer::new().format(*number));
+                }
+                (_, Number::Real(_)) => self.evidence.observe_number(ANY_REAL),
+            }
+        }
+        unit
     }
 
     fn finish(mut self, options: &FormatOptions) -> FileColumn {
@@ -109,24 +138,31 @@ pub(super) fn inspect(
 ) -> Result<FileLayout> {
     let database = Database::open(file, compression)?;
     let table = database.choose_table(options.table.as_deref())?;
-    let columns = sample(&database, &table).map_err(|error| database.error(&error))?;
+    let mut columns = sample(&database, &table).map_err(|error| database.error(&error))?;
+    database.check_unchanged()?;
+    let date_units = columns.iter_mut().map(Column::observe_numbers).collect();
+    let is_view = database.is_view(&table)?;
+    if is_view {
+        file.forbid_caching();
+    }
     Ok(FileLayout {
         format: InputFormat::Sqlite,
         compression,
         columns: columns.into_iter().map(|column| column.finish(options)).collect(),
-        details: FormatDetails::Sqlite(table),
+        details: FormatDetails::Sqlite(SqliteLayout { table, is_view, date_units }),
         notes: Vec::new(),
     })
 }
 
 fn sample(database: &Database, table: &str) -> rusqlite::Result<Vec<Column>> {
     let sql = format!("SELECT * FROM {} LIMIT {SAMPLE_ROWS}", quote_name(table));
-    let mut statement = database.connection.prepare(&sql)?;
+    let mut statement = database.connection().prepare(&sql)?;
     let mut columns = Vec::from_iter(statement.columns().map(|column| Column {
         name: column.name().to_string(),
         declared: Declared::from_name(column.decl_type().unwrap_or_default()),
         evidence: Evidence::default(),
         has_blobs: false,
+        numbers: Vec::new(),
     }));
     let notation = Notation::default();
     let mut rows = statement.query([])?;

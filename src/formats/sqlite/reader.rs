@@ -1,91 +1,76 @@
 //! Reads the rows of an SQLite table into batches.
-//!
-//! A statement of SQLite borrows its connection and stays on its thread, so each scan has a thread,
-//! which ends with it.
 
 use std::fmt::Write;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
 use datafusion::arrow::array::{
     ArrayRef, BinaryViewBuilder, Int64Array, RecordBatch, RecordBatchOptions, new_null_array,
 };
 use datafusion::arrow::datatypes::DataType;
-use rusqlite::InterruptHandle;
+use rusqlite::Statement;
 use rusqlite::types::ValueRef;
 use swath_common::error::{Error, Place, Result, TypeMismatch};
 use swath_common::notes::Counts;
 use swath_common::units::quote_literal;
 
 use super::database::{Database, quote_name};
+use super::dates::{Number, Unit, format_time};
+use super::transaction::Transaction;
 use crate::csv::decode::{ColumnBuilder, ColumnSpec, ValueIssue, strict_cast};
 use crate::csv::reader::shorten;
 use crate::csv::reject::OnError;
 use crate::source_file::SourceFile;
-use crate::{FileLayout, FormatDetails, ReadRequest, Rows, Wanted};
+use crate::{FileLayout, FilePart, ReadRequest, Rows, Wanted};
 
 /// A batch of long values ends after this many bytes.
 const BATCH_LEN_MAX_BYTES: usize = 8 << 20;
 
-/// `None` follows the last batch.
-type Message = Result<Option<RecordBatch>>;
-
 pub(super) fn open(
     file: &Arc<SourceFile>,
     layout: &FileLayout,
+    part: FilePart<'_>,
     request: &Arc<ReadRequest>,
 ) -> Result<Rows> {
-    let FormatDetails::Sqlite(table) = &layout.details else {
-        return Err(Error::internal("an SQLite file has no table"));
-    };
-    let database = Database::open(file, layout.compression)?;
-    let interrupt = database.connection.get_interrupt_handle();
+    let table = layout.sqlite().ok_or_else(|| Error::internal("an SQLite file has no table"))?;
     let mut names = Vec::new();
     let mut columns = Vec::new();
     for wanted in &request.columns {
         if let (Wanted::Column(spec), Some(position)) = (wanted, layout.source_of(wanted)) {
             names.push(quote_name(&layout.columns[position].name));
-            columns.push(Column::new(spec));
+            let date_unit = table.date_units.get(position).copied().unwrap_or_default();
+            columns.push(Column::new(spec, date_unit));
         }
     }
     // An index would give the rows of some columns in another order than those of others.
     let list = if names.is_empty() { "1".to_string() } else { names.join(", ") };
-    let sql = format!("SELECT {list} FROM {} NOT INDEXED", quote_name(table));
-    let is_read = request.columns.iter().map(|it| layout.source_of(it).is_some()).collect();
-    let mut scan =
-        Scan { name: file.name.clone(), request: Arc::clone(request), columns, is_read, done: 0 };
-    let (sender, receiver) = sync_channel(1);
-    let read = move || {
-        let end = scan.send_batches(&database, &sql, &sender);
-        // The file is unlocked by the time that the scan ends.
-        drop(database);
-        let _ = sender.send(end.map(|()| None));
+    let scan = Scan {
+        name: file.name.clone(),
+        sql: format!("SELECT {list} FROM {} NOT INDEXED", quote_name(&table.table)),
+        request: Arc::clone(request),
+        columns,
+        is_read: request.columns.iter().map(|it| layout.source_of(it).is_some()).collect(),
+        done: 0,
+        is_at_end: false,
     };
-    let thread = std::thread::Builder::new().name("swath-sqlite".into());
-    thread.spawn(read).map_err(|error| Error::io("read", &file.name, &error))?;
-    let batches = Batches { receiver, interrupt };
+    // A dataset can have more files than may be open at once.
+    let key = part.is_alone.then(|| identify(file));
+    let scope = part.scope.cloned().unwrap_or_default();
+    let begin = || Transaction::begin(Database::open(file, layout.compression)?);
+    let batches = scope.find_or_begin(key, begin)?.start_scan(scan, scope);
     Ok(crate::iterate_batches(move || batches.receive()))
 }
 
-struct Batches {
-    receiver: Receiver<Message>,
-    interrupt: InterruptHandle,
-}
-
-impl Batches {
-    fn receive(&self) -> Message {
-        self.receiver.recv().map_err(|_| Error::internal("the reader of an SQLite file failed"))?
+/// The same for all spellings of a local path.
+fn identify(file: &SourceFile) -> String {
+    match file.checked_path() {
+        Ok(Some(path)) => path.to_string_lossy().into_owned(),
+        _ => format!("{} {:?}", file.name, file.outermost().as_object().map(|object| &object.url)),
     }
 }
 
-impl Drop for Batches {
-    fn drop(&mut self) {
-        self.interrupt.interrupt();
-    }
-}
-
-struct Scan {
+pub(super) struct Scan {
     name: String,
+    sql: String,
     request: Arc<ReadRequest>,
     /// Those that the table has.
     columns: Vec<Column>,
@@ -93,24 +78,38 @@ struct Scan {
     is_read: Vec<bool>,
     /// The rows of earlier batches.
     done: usize,
+    is_at_end: bool,
 }
 
 impl Scan {
-    fn send_batches(
+    /// `statement` is `None` before the first batch.
+    pub(super) fn read_batch<'a>(
         &mut self,
-        database: &Database,
-        sql: &str,
-        sender: &SyncSender<Message>,
-    ) -> Result<()> {
+        database: &'a Database,
+        statement: &mut Option<Statement<'a>>,
+    ) -> Result<Option<RecordBatch>> {
         let fail = |error| database.error(&error);
-        let mut statement = database.connection.prepare(sql).map_err(fail)?;
-        let mut rows = statement.query([]).map_err(fail)?;
+        let statement = match statement {
+            Some(statement) => statement,
+            None => statement.insert(database.connection().prepare(&self.sql).map_err(fail)?),
+        };
+        // Dropping the rows would reset the statement, which must go on with the next batch.
+        let mut rows = std::mem::ManuallyDrop::new(statement.raw_query());
         let mut row_count = 0;
         let mut len_bytes = 0;
-        while let Some(row) = rows.next().map_err(fail)? {
+        while !self.is_at_end
+            && row_count < self.request.batch_rows
+            && len_bytes < BATCH_LEN_MAX_BYTES
+        {
+            let Some(row) = rows.next().map_err(fail)? else {
+                self.is_at_end = true;
+                break;
+            };
             row_count += 1;
             for position in 0..self.columns.len() {
-                let value = row.get_ref(position).map_err(fail)?;
+                let stored = row.get_ref(position).map_err(fail)?;
+                let date = self.columns[position].format_date(stored);
+                let value = date.as_ref().map_or(stored, |text| ValueRef::Text(text.as_bytes()));
                 if let ValueRef::Text(bytes) | ValueRef::Blob(bytes) = value {
                     len_bytes += bytes.len();
                 }
@@ -118,17 +117,8 @@ impl Scan {
                     return Err(self.invalid_value(position, value, issue, self.done + row_count));
                 }
             }
-            if row_count >= self.request.batch_rows || len_bytes >= BATCH_LEN_MAX_BYTES {
-                len_bytes = 0;
-                if sender.send(Ok(Some(self.finish(std::mem::take(&mut row_count))?))).is_err() {
-                    return Ok(());
-                }
-            }
         }
-        if row_count > 0 {
-            let _ = sender.send(Ok(Some(self.finish(row_count)?)));
-        }
-        Ok(())
+        (row_count > 0).then(|| self.finish(row_count)).transpose()
     }
 
     fn finish(&mut self, row_count: usize) -> Result<RecordBatch> {
@@ -188,20 +178,39 @@ struct Column {
     bytes: Option<BinaryViewBuilder>,
     /// The decimal separator that `values` expects.
     decimal: char,
+    /// Set if its numbers are dates.
+    date_unit: Option<Unit>,
     /// A buffer.
     number: String,
 }
 
 impl Column {
-    fn new(spec: &ColumnSpec) -> Self {
+    fn new(spec: &ColumnSpec, date_unit: Unit) -> Self {
+        let has_dates = matches!(spec.data_type, DataType::Date32 | DataType::Timestamp(..));
         let decimal =
             spec.conversion.number.as_ref().map_or(spec.notation.decimal, |it| it.decimal);
         Column {
             values: ColumnBuilder::for_reader(spec.clone(), OnError::Error),
             bytes: spec.data_type.is_binary().then(BinaryViewBuilder::new),
             decimal: if spec.data_type.is_numeric() { char::from(decimal) } else { '.' },
+            date_unit: has_dates.then_some(date_unit),
             number: String::new(),
         }
+    }
+
+    /// The text of a date that is stored as a number.
+    #[inline]
+    fn format_date(&self, value: ValueRef<'_>) -> Option<String> {
+        let unit = self.date_unit?;
+        let time = match value {
+            ValueRef::Integer(number) => Number::Integer(number).to_time(unit)?,
+            ValueRef::Real(number) => Number::Real(number).to_time(unit)?,
+            _ => return None,
+        };
+        Some(match &self.values.spec().data_type {
+            DataType::Timestamp(_, Some(_)) => format!("{time}+00"),
+            other => format_time(time, *other == DataType::Date32),
+        })
     }
 
     #[inline]

@@ -15,7 +15,7 @@ use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::logical_expr::LogicalPlan;
 use swath_common::traverse::TraverseSubqueries;
 use swath_plan::inspect::any_node;
-use swath_plan::repeatable::is_volatile;
+use swath_plan::repeatable::varies_by_mention;
 
 use crate::synthetic_scan::{ScanId, scan_in_place_of};
 
@@ -83,7 +83,7 @@ pub(super) fn can_merge(plan: &LogicalPlan) -> Result<bool> {
             matches!(node, LogicalPlan::TableScan(scan) if scan.table_name.table().contains('('));
         Ok(is_call || node.contains_outer_reference())
     })?;
-    Ok(!has_parameters && !is_volatile(plan))
+    Ok(!has_parameters && !varies_by_mention(plan))
 }
 
 /// Replaces each copy of a subplan by a scan of a table.

@@ -7,7 +7,7 @@
 //! | `hash_window` | yes | Windows partition by hashing and evaluate whole columns |
 //! | `late_materialization` | yes | A top-N, also of each group, reads its other columns only for its rows |
 //! | `list_unnest` | yes | Unnesting one list does not copy its items |
-//! | `long_rows` | yes | Filters and exchanges above files collect rows up to a size in bytes |
+//! | `long_rows` | yes | Filters and exchanges above scans collect rows up to a size in bytes |
 //! | `unpivot` | yes | A wide UNPIVOT passes its columns on without building lists |
 //! | `memoize_expr` | yes | Expensive functions run once per distinct string |
 //! | `memory_partitions` | no | The partitions of a table in memory are consecutive |

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{
     DECIMAL128_MAX_PRECISION, DataType, Field, FieldRef, Schema, TimeUnit,
 };
-use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::error::{Detail, Error, ErrorCode, Result};
 use swath_common::logical_type::{LogicalType, marked_type};
 use swath_common::sql_type::sql_type_name;
 use swath_storage::delta::write::LOGICAL_TYPE;
@@ -25,6 +25,7 @@ pub fn storable_schema(schema: &Schema) -> Result<Schema> {
             let (name, sql_type) = (field.name(), sql_type_name(field.data_type()));
             Error::sql(format!("cannot write column `{name}`: Delta has no type for {sql_type}"))
                 .with_code(ErrorCode::FeatureNotSupported)
+                .with_detail(Detail::UnwritableColumn(name.clone()))
                 .hint("cast it to another type, such as x::VARCHAR")
         })
     };

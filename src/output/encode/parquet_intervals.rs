@@ -14,7 +14,7 @@ use datafusion::arrow::datatypes::{
 use parquet::arrow::ArrowSchemaConverter;
 use parquet::errors::Result;
 use parquet::schema::types::SchemaDescriptor;
-use swath_common::error::{Error, ErrorCode};
+use swath_common::error::{Detail, Error, ErrorCode};
 use swath_common::nested_types::map_scalar_types;
 use swath_formats::parquet::raw_types::{encode_exact_intervals, has_raw_values};
 
@@ -89,6 +89,7 @@ fn encode_value(value: IntervalMonthDayNano) -> Option<[u8; LEN_BYTES as usize]>
 pub(super) fn unwritable(name: &str) -> Error {
     Error::data(format!("cannot write INTERVAL column `{name}` to Parquet"))
         .with_code(ErrorCode::FeatureNotSupported)
+        .with_detail(Detail::UnwritableColumn(name.to_string()))
         .hint("an interval in Parquet has no negative parts, no fraction of a millisecond, and at most 1193 hours")
         .hint("to write it as a string: x::VARCHAR; to write it as seconds: date_part('epoch', x)")
 }

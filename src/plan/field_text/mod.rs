@@ -10,8 +10,10 @@ mod sources;
 mod string_operands;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::logical_expr::{Expr, Operator, SortExpr};
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, Operator, SortExpr};
 use swath_common::nested_types::list_item;
+use swath_common::traverse::Traverse;
 use swath_functions::cast::implicit;
 use swath_functions::registry::{Property, has_property, written_name};
 
@@ -118,4 +120,31 @@ pub fn ordered_operands(expr: &Expr) -> Vec<&Expr> {
     });
     let args = call.into_iter().flat_map(|(_, args)| args);
     keys.iter().map(|key| &key.expr).chain(args).collect()
+}
+
+/// The values on whose order the rows of a node depend. `exprs` are its expressions.
+pub fn list_ordered_values<'a>(node: &'a LogicalPlan, exprs: &'a [Expr]) -> Vec<&'a Expr> {
+    let keys: &[SortExpr] = match node {
+        LogicalPlan::Sort(sort) => &sort.expr,
+        // The order starts with the keys, which do not choose among the rows of a group.
+        LogicalPlan::Distinct(Distinct::On(distinct)) => {
+            let order = distinct.sort_expr.as_deref().unwrap_or_default();
+            order.get(distinct.on_expr.len()..).unwrap_or_default()
+        }
+        _ => &[],
+    };
+    let mut ordered = Vec::from_iter(keys.iter().map(|key| &key.expr));
+    for expr in exprs {
+        // The closure does not fail.
+        let _ = expr.apply(|part| {
+            ordered.extend(ordered_operands(part));
+            if let Expr::SetComparison(test) = part
+                && !matches!(test.op, Operator::Eq | Operator::NotEq)
+            {
+                ordered.push(test.expr.as_ref());
+            }
+            Ok(TreeNodeRecursion::Continue)
+        });
+    }
+    ordered
 }

@@ -323,6 +323,9 @@ impl FlightSession {
             let is_query =
                 effect == swath_engine::Effect::Read && stream.kind() != AnswerKind::Done;
             let schema = Arc::clone(stream.schema());
+            if is_query {
+                execution.reserve_memory()?;
+            }
             Ok((execution, schema, is_query))
         };
         let started = start.await;

@@ -147,6 +147,7 @@ impl Connection {
                 self.check_room_for_portal(name)?;
                 let mut rows = self.start_read(query, &portal.params).await?;
                 rows.execution.release_slot();
+                rows.execution.reserve_memory()?;
                 let cursor = Portal {
                     prepared: Arc::clone(&prepared),
                     params: Bindings::default(),

@@ -141,7 +141,7 @@ impl Connection {
                     rows.execution.wait_for_client(self.wire.flush()).await?;
                 }
             }
-            Ok(())
+            rows.execution.reserve_memory()
         };
         let sent: Result<()> = send.await;
         rows.execution.release_slot();

@@ -14,7 +14,7 @@ use datafusion::sql::sqlparser::ast::{self, Ident};
 use swath_common::error::Error;
 use swath_plan::cte_marker::{self, Marker, Sharing};
 use swath_plan::recursive_types::{find_literal_columns, find_shifted_dates, widen_decimal};
-use swath_plan::repeatable::{is_repeatable, is_volatile, make_repeatable};
+use swath_plan::repeatable::{is_repeatable, make_repeatable, varies_by_mention};
 use swath_plan::work_table::{Iterations, WorkTable};
 
 use super::identifiers::{is_same_name, normalize, written_name};
@@ -82,7 +82,7 @@ impl Binder<'_> {
                 None if is_repeated => Some(Sharing::Optional),
                 _ if is_repeated => (!is_repeatable(&rows.plan)).then_some(Sharing::Optional),
                 // COLUMNS and PIVOT can bind one mention several times.
-                _ => is_volatile(&rows.plan).then_some(Sharing::Optional),
+                _ => varies_by_mention(&rows.plan).then_some(Sharing::Optional),
             };
             let sharing = match sharing {
                 Some(_) if cte_marker::is_dependent(&rows.plan)? => {

@@ -11,7 +11,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::sqlparser::ast::{self, Visitor};
 use swath_plan::cte_marker::{self, Marker, Sharing};
 use swath_plan::inspect::any_node;
-use swath_plan::repeatable::{is_repeatable, is_volatile};
+use swath_plan::repeatable::{is_repeatable, varies_by_mention};
 
 use super::{Binder, Result};
 use crate::ast::visit::walk;
@@ -54,7 +54,7 @@ impl Binder<'_> {
         });
         // Unlike a CTE, a volatile view is evaluated for each reference.
         if known.counts.get(&known.hasher.hash_one(syntax)).is_none_or(|count| *count < 2)
-            || is_volatile(&plan)
+            || varies_by_mention(&plan)
             || cte_marker::is_dependent(&plan)?
         {
             return Ok(plan);

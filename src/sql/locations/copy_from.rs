@@ -43,7 +43,7 @@ pub(crate) fn as_insert(
     for (name, value) in options {
         args.push(read_option(name, value)?);
     }
-    Ok(insert_from_file(table, columns, (format, function), args))
+    Ok(insert_from_file(table, columns, (format, function), args, false))
 }
 
 /// The INSERT of all rows that a table function returns for these arguments.
@@ -52,6 +52,7 @@ pub(super) fn insert_from_file(
     columns: Vec<Ident>,
     (format, function): (InputFormat, &str),
     args: Vec<FunctionArg>,
+    is_import: bool,
 ) -> Change {
     let file = build::table(build::object_name(function), Some(args), None);
     let names = InsertColumns::Listed(columns.iter().map(normalize).collect());
@@ -63,8 +64,13 @@ pub(super) fn insert_from_file(
         (false, true) => (InsertColumns::All, build::select_all(file)),
         (false, false) => (names, build::select_all(file)),
     };
-    let insert =
-        Insert { columns, source: Some(Box::new(query)), on_conflict: None, is_copy: true };
+    let insert = Insert {
+        columns,
+        source: Some(Box::new(query)),
+        on_conflict: None,
+        is_copy: true,
+        is_import,
+    };
     Change::new(table, ChangeKind::Insert(insert))
 }
 

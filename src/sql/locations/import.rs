@@ -1,4 +1,4 @@
-//! The scripts that DuckDB's `EXPORT DATABASE` writes, as `IMPORT DATABASE` reads them.
+//! The scripts that `EXPORT DATABASE` writes here or in DuckDB, as `IMPORT DATABASE` reads them.
 //!
 //! ```text
 //! COPY t FROM 'old/place/t.csv' (FORMAT 'csv', delimiter ',', header 1)
@@ -76,19 +76,24 @@ impl ExportedTables {
         let column_count = if columns.is_empty() { stored_count } else { columns.len() };
         let written = options.extract_if(.., |(name, _)| name == "format").last();
         let written = written.map(|(_, value)| value.text().to_lowercase());
-        let (format, function) = reader_for(written.as_deref(), &location)?;
+        let is_delta = written.as_deref() == Some("delta");
+        let (format, function) = if is_delta {
+            (InputFormat::Parquet, "delta_scan")
+        } else {
+            reader_for(written.as_deref(), &location)?
+        };
         let file_name = location.rsplit(['/', '\\']).next().unwrap_or_default();
-        let mut args = vec![
-            build::argument(build::text(format!("{directory}/{file_name}"))),
-            named_argument("hive_partitioning", build::boolean(false)),
-        ];
+        let mut args = vec![build::argument(build::text(format!("{directory}/{file_name}")))];
+        if !is_delta {
+            args.push(named_argument("hive_partitioning", build::boolean(false)));
+        }
         match format {
             InputFormat::Csv => args.extend(csv_arguments(options, column_count)?),
             // Its options say only how the file was written.
             InputFormat::Parquet => {}
             _ => return Err(unsupported_export(&format!("in the format {format}"))),
         }
-        let insert = insert_from_file(table, columns, (format, function), args);
+        let insert = insert_from_file(table, columns, (format, function), args, true);
         let mut statement = Statement::Change(Box::new(insert));
         build::make_printable(&mut statement);
         Ok(statement)

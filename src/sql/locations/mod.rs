@@ -3,6 +3,7 @@
 
 pub mod compared;
 pub mod copy_from;
+pub mod export;
 pub mod external_table;
 pub mod fields;
 pub mod import;

@@ -41,12 +41,14 @@ pub struct Macro {
     definition: MacroDefinition,
     /// Where its relative locations start, if a catalog has recorded that.
     pub base: Option<BaseDirectory>,
+    /// Its statement, if it is not temporary and no catalog has that.
+    pub source: Option<String>,
 }
 
 impl Macro {
     fn new(args: Vec<MacroArg>, mut definition: MacroDefinition) -> Self {
         super::ast::call_sites::forget_call_sites(&mut definition);
-        Macro { args, definition, base: None }
+        Macro { args, definition, base: None, source: None }
     }
 
     /// Whether it is called in FROM.

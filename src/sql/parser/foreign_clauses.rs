@@ -22,7 +22,6 @@ const CLAUSES: &[(&str, (&str, &str))] = &[
     ("cluster by", SORT),
     ("connect by", HIERARCHY),
     ("distribute by", ("DISTRIBUTE BY", "remove it")),
-    ("export ^ database", ("EXPORT DATABASE", "write each table with COPY table TO 'location'")),
     ("for json", DOCUMENT),
     ("for share", LOCK),
     ("for update", LOCK),

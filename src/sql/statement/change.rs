@@ -45,6 +45,8 @@ pub struct Insert {
     pub on_conflict: Option<OnConflict>,
     /// Whether it was written as COPY ... FROM, so that its file is read with the table's types.
     pub is_copy: bool,
+    /// Whether it restores exported rows, which keep the values of their identity columns.
+    pub is_import: bool,
 }
 
 /// The columns of a table that the columns of a query are assigned to.

@@ -1,4 +1,4 @@
-//! COPY ... TO, COPY INTO, and the CREATE TABLE of a location, which is a COPY.
+//! COPY ... TO, COPY INTO, EXPORT DATABASE, and the CREATE TABLE of a location, which is a COPY.
 
 use std::path::is_separator;
 
@@ -26,6 +26,15 @@ pub struct CopyInto {
     /// A table, a view, or a location in single quotes.
     pub table: ObjectName,
     pub query: Box<Query>,
+    pub options: WrittenOptions,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct ExportDatabase {
+    /// An attached database, or `None` for that of the session.
+    pub database: Option<String>,
+    /// A directory.
+    pub target: String,
     pub options: WrittenOptions,
 }
 

@@ -35,7 +35,7 @@ use swath_common::error::Error;
 use self::alter::{AlterTable, Comment, CreateIndex, Rename};
 use self::attach::Attachment;
 use self::change::{Change, ChangeKind};
-use self::copy::{CopyInto, CopyTo};
+use self::copy::{CopyInto, CopyTo, ExportDatabase};
 use self::create::{CreateMacro, CreateSequence, CreateTable, CreateType, CreateView};
 use self::declarations::DeclaredValues;
 use self::delegated::{Delegated, DelegatedKind};
@@ -57,6 +57,7 @@ pub enum Statement {
     Change(Box<Change>),
     CopyTo(Box<CopyTo>),
     CopyInto(Box<CopyInto>),
+    ExportDatabase(Box<ExportDatabase>),
     /// With the directory of the export.
     ImportDatabase(String),
     CreateTable(Box<CreateTable>),
@@ -182,6 +183,7 @@ impl Statement {
         use Statement::{Change, CopyInto, CopyTo, Explain, Query, Summarize};
         match self {
             Query(_) | Summarize(_) | Explain(_) | Change(_) | CopyTo(_) | CopyInto(_) => true,
+            Statement::ExportDatabase(_) => true,
             Statement::Prepared(action) => matches!(action, PreparedAction::Run(..)),
             Statement::Maintenance(maintenance) => maintenance.command.gives_rows(),
             other => other.only_inspects(),

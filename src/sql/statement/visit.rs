@@ -138,6 +138,7 @@ traverse! { visitor;
             Statement::CreateExternalTable(_)
             | Statement::CreateSequence(_)
             | Statement::CreateSchema { name: _, if_not_exists: _ }
+            | Statement::ExportDatabase(_)
             | Statement::ImportDatabase(_)
             | Statement::Secret(_)
             | Statement::Set(_, _)
@@ -173,7 +174,7 @@ traverse! { visitor;
         }
         relation(table, visitor)?;
         match kind {
-            ChangeKind::Insert(Insert { columns: _, source, on_conflict, is_copy: _ }) => {
+            ChangeKind::Insert(Insert { columns: _, source, on_conflict, is_copy: _, is_import: _ }) => {
                 if let Some(source) = source {
                     rows(source, visitor)?;
                 }

@@ -3,7 +3,6 @@
 use std::fmt;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
-use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -40,8 +39,8 @@ pub struct Object {
     first_tag: OnceLock<String>,
     /// A local copy of the whole object, if it cannot be read in ranges.
     local_copy: OnceLock<Mutex<SpooledTempFile>>,
-    /// Where that copy is kept.
-    temp_dir: PathBuf,
+    /// Where it was found.
+    objects: Objects,
     fetching: tokio::sync::Mutex<()>,
     pub(super) blocks: Mutex<Blocks>,
     pub(super) budget: Arc<ReadBudget>,
@@ -83,7 +82,7 @@ impl Object {
         meta: ObjectMeta,
         objects: &Objects,
     ) -> Self {
-        let (name, temp_dir, budget) = (shown(&url), objects.temp_dir(), objects.budget());
+        let name = shown(&url);
         let (first_tag, local_copy, fetching, blocks) = Default::default();
         Object {
             url,
@@ -92,10 +91,10 @@ impl Object {
             meta,
             first_tag,
             local_copy,
-            temp_dir,
+            objects: objects.clone(),
             fetching,
             blocks,
-            budget,
+            budget: objects.budget(),
             requests: objects.0.requests.clone(),
         }
     }
@@ -103,6 +102,20 @@ impl Object {
     /// Returns this object with a local copy of its bytes, from which all reads are served.
     pub(super) fn with_copy(self, copy: SpooledTempFile) -> Self {
         Object { local_copy: Mutex::new(copy).into(), ..self }
+    }
+
+    /// Its URL up to the end of the path, and the rest.
+    pub fn split_url(&self) -> (&str, &str) {
+        let query_start = if is_web(&self.url) { self.url.find(['?', '#']) } else { None };
+        self.url.split_at(query_start.unwrap_or(self.url.len()))
+    }
+
+    /// Looks up another object with the credentials and the sandbox of this one.
+    ///
+    /// # Errors
+    /// As [`Objects::find`].
+    pub fn find_other(&self, url: &str) -> Result<Option<Object>> {
+        self.objects.find(url)
     }
 
     /// Length in bytes.
@@ -312,7 +325,7 @@ impl Object {
         let response =
             self.get(None).await.map_err(|error| failed(Action::Read, &self.url, &error))?;
         self.check(&response.meta)?;
-        let (file, len) = copy_body(&self.url, response, &self.temp_dir).await?;
+        let (file, len) = copy_body(&self.url, response, &self.objects.temp_dir()).await?;
         if len != self.meta.size {
             let message = format!("the server returned {len} bytes, expected {}", self.meta.size);
             return Err(Error::data(message).at(Place::file(&self.name)).transient());

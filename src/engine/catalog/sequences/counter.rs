@@ -98,6 +98,13 @@ impl Sequence {
         Ok(())
     }
 
+    /// An unused sequence that has the values which this one has yet to return. If there are none,
+    /// it has the last.
+    pub(crate) fn remainder(&self) -> Self {
+        let next = self.clone().advance(1).ok().and_then(|values| values.first().copied());
+        Sequence { start: next.or(self.last).unwrap_or(self.start), last: None, ..self.clone() }
+    }
+
     pub(crate) fn to_sql(&self) -> String {
         let Sequence { start, min, max, increment, .. } = self;
         let parts: Vec<String> = self.name.to_vec().iter().map(|part| quote_name(part)).collect();

@@ -8,17 +8,16 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::utils::merge_schema;
-use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan, Operator, SortExpr};
+use datafusion::logical_expr::{ExprSchemable, LogicalPlan};
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::nested_types::{contains_type, element_of, fields_of};
 use swath_common::sql_type::sql_type_name;
-use swath_common::traverse::{Traverse, TraverseSubqueries};
+use swath_common::traverse::TraverseSubqueries;
 use swath_common::units::quote_literal;
 use swath_dataset::Dataset;
 use swath_dataset::columns::field_text::has_notation;
 use swath_dataset::columns::string_order::{Ordering, Remedy, StringOrder, find_scanned_dataset};
-use swath_formats::InputFormat;
-use swath_plan::field_text::{Reach, Source, ordered_operands, trace};
+use swath_plan::field_text::{Reach, Source, list_ordered_values, trace};
 
 use super::explain::explain_type_error;
 use super::{Inference, InferredColumn, Inputs};
@@ -121,29 +120,8 @@ fn locate(error: Error, dataset: &Dataset, column: usize) -> Error {
 
 fn find_misordered(node: &LogicalPlan) -> Option<Misordered> {
     let inputs = node.inputs();
-    let keys: &[SortExpr] = match node {
-        LogicalPlan::Sort(sort) => &sort.expr,
-        // The order starts with the keys, which do not choose among the rows of a group.
-        LogicalPlan::Distinct(Distinct::On(distinct)) => {
-            let order = distinct.sort_expr.as_deref().unwrap_or_default();
-            order.get(distinct.on_expr.len()..).unwrap_or_default()
-        }
-        _ => &[],
-    };
     let exprs = node.expressions();
-    let mut ordered = Vec::from_iter(keys.iter().map(|key| &key.expr));
-    for expr in &exprs {
-        // The closure does not fail.
-        let _ = expr.apply(|part| {
-            ordered.extend(ordered_operands(part));
-            if let Expr::SetComparison(test) = part
-                && !matches!(test.op, Operator::Eq | Operator::NotEq)
-            {
-                ordered.push(test.expr.as_ref());
-            }
-            Ok(TreeNodeRecursion::Continue)
-        });
-    }
+    let mut ordered = list_ordered_values(node, &exprs);
     if ordered.is_empty() {
         return None;
     }
@@ -195,8 +173,7 @@ impl Misordered {
 
     /// Whether they are in an SQLite file, which has no options for notations and invalid values.
     fn is_in_database(&self) -> bool {
-        let mut layouts = self.dataset.files.iter().filter_map(|file| file.layout.as_deref().ok());
-        layouts.any(|layout| layout.format == InputFormat::Sqlite)
+        self.dataset.sqlite_table().is_some()
     }
 
     /// What stands for one of the strings in a hint.

@@ -21,7 +21,7 @@ use swath_exec::shared_subplan::SharedTable;
 use swath_optimizer::logical::common_subplan::replace_with_table;
 use swath_optimizer::synthetic_scan::ScanId;
 use swath_plan::inspect::any_node;
-use swath_plan::repeatable::is_volatile;
+use swath_plan::repeatable::varies_by_mention;
 
 use super::Pruner;
 use super::keys::ScanKey;
@@ -77,7 +77,7 @@ impl SharedPlans {
                 _ => matches!(node, LogicalPlan::RecursiveQuery(_) | LogicalPlan::Extension(_)),
             })
         });
-        (!has_obstacle.ok()? && !is_volatile(plan)).then_some(total)
+        (!has_obstacle.ok()? && !varies_by_mention(plan)).then_some(total)
     }
 
     fn measure_scan(&self, scan: &TableScan, state: &SessionState) -> Option<InputSize> {

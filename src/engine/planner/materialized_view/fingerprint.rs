@@ -134,6 +134,11 @@ async fn table_version(table: &dyn TableProvider, state: &SessionState) -> Resul
     if let Some(table) = table.downcast_ref::<DatasetTable>() {
         return Ok(dataset_version(table.dataset()));
     }
+    // Planning its scan would lock it.
+    #[cfg(feature = "databases")]
+    if table.is::<swath_postgres::PostgresTable>() {
+        return Ok(None);
+    }
     if let Some(series) = table.downcast_ref::<GenerateSeriesTable>() {
         // This has the values of the arguments.
         return Ok(Some(format!("{series:?}")));
@@ -163,6 +168,7 @@ fn dataset_version(dataset: &Dataset) -> Option<String> {
         id: _,
         notes: _,
         in_flight: _,
+        sqlite: _,
         cache: _,
         column_cache: _,
         selection: _,

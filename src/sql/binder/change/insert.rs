@@ -66,7 +66,7 @@ impl Binder<'_> {
             }
         };
         for (position, column) in assigned.iter().enumerate() {
-            if !has_only_defaults(insert, position) {
+            if !insert.is_import && !has_only_defaults(insert, position) {
                 table.check_takes_values(*column)?;
             }
         }

@@ -6,6 +6,7 @@ use datafusion::logical_expr::{Expr, cast, lit};
 use datafusion::sql::sqlparser::ast;
 use swath_common::error::Error;
 use swath_functions::cast::enums::EnumConversion;
+use swath_functions::cast::implicit::as_written;
 use swath_functions::errors::wrong_argument_type;
 use swath_functions::json::arguments::wrong_arguments;
 use swath_functions::json::variant;
@@ -37,7 +38,8 @@ fn to_key(ordered: &LogicalType, value: Expr) -> Expr {
 
 /// The operands of an inequality. Unless all are of one ENUM or literals, they compare as strings.
 pub(super) fn comparable<const N: usize>(mut operands: [Expr; N], scope: &Scope<'_>) -> [Expr; N] {
-    let typed = operands.iter().filter(|operand| string_literal(operand).is_none());
+    // Beside a list, a literal has already been cast.
+    let typed = operands.iter().filter(|operand| string_literal(as_written(operand)).is_none());
     let common = LogicalType::common(
         typed.map(|operand| Some(scope.logical_type_of(operand)?.innermost().clone())),
     );

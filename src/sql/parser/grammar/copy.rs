@@ -19,7 +19,9 @@ use crate::locations::import::ExportedCopy;
 use crate::locations::sources::takes_locations;
 use crate::parser::cursor::{Cursor, Parse};
 use crate::statement::Statement;
-use crate::statement::copy::{CopyInto, CopyTo, CopyValue, SHEET_PER_COLUMN, WrittenOptions};
+use crate::statement::copy::{
+    CopyInto, CopyTo, CopyValue, ExportDatabase, SHEET_PER_COLUMN, WrittenOptions,
+};
 
 pub(super) fn parse_copy(parser: &mut Parser<'_>) -> Checked<Statement> {
     parser.advance_token();
@@ -160,6 +162,25 @@ pub(crate) fn parse_exported_copy(parser: &mut Parser<'_>) -> Parse<ExportedCopy
         return parser.fail("end of statement");
     }
     Ok(ExportedCopy { table, columns, location, options: options.values })
+}
+
+/// `DATABASE [name TO] 'directory' [[WITH] (options)]`, after EXPORT.
+pub(super) fn parse_export(parser: &mut Parser<'_>) -> Parse<Statement> {
+    parser.expect_keyword_is(Keyword::DATABASE)?;
+    let mut database = None;
+    if parser.is_ahead(1, Keyword::TO) {
+        database = Some(parse_word(parser)?);
+    }
+    let _ = parser.parse_keyword(Keyword::TO);
+    if !matches!(parser.ahead(0), Token::SingleQuotedString(_) | Token::EscapedStringLiteral(_)) {
+        return parser.fail("'directory', or the name of a database and TO 'directory'");
+    }
+    let target = parse_word(parser)?;
+    let mut options = WrittenOptions::default();
+    if parser.parse_keyword(Keyword::WITH) || *parser.ahead(0) == Token::LParen {
+        parse_options(parser, &mut options)?;
+    }
+    Ok(Statement::ExportDatabase(Box::new(ExportDatabase { database, target, options })))
 }
 
 /// The older options of PostgreSQL, without parentheses: `DELIMITER ';' CSV HEADER`.

@@ -120,7 +120,7 @@ fn parse_insert(parser: &mut Parser<'_>, is_replace: bool) -> Checked<Change> {
             .hint("use ON CONFLICT (key) DO UPDATE SET x = excluded.x, or DO NOTHING");
         return refuse(error, start);
     }
-    let insert = Insert { columns, source, on_conflict, is_copy: false };
+    let insert = Insert { columns, source, on_conflict, is_copy: false, is_import: false };
     Ok(Change { alias, ..Change::new(table, ChangeKind::Insert(insert)) })
 }
 

@@ -61,6 +61,9 @@ pub(in crate::parser) fn parse_statement(outer: &mut DFParser<'_>) -> Checked<St
             parser.expect_keyword_is(Keyword::DATABASE)?;
             Some(Statement::ImportDatabase(parser.parse_literal_string()?))
         }
+        _ if parser.is_ahead(1, Keyword::DATABASE) && parser.consume_word("export") => {
+            Some(copy::parse_export(parser)?)
+        }
         _ if parser.consume_word("refresh") => {
             parser.expect_keywords(&[Keyword::MATERIALIZED, Keyword::VIEW])?;
             // No refresh blocks readers.
