@@ -28,6 +28,8 @@ pub(crate) struct CopyOut {
     scan: Arc<Scan>,
     /// `None` after the last row.
     lease: Option<Lease>,
+    /// The connection after the last row, unless it is the first one, which others may await.
+    pub(crate) freed: Option<Lease>,
     messages: Pin<Box<CopyOutStream>>,
     rows: RowDecoder,
 }
@@ -39,16 +41,21 @@ struct RowDecoder {
 }
 
 impl CopyOut {
-    pub(crate) async fn start(scan: Arc<Scan>, partition: usize) -> Result<Self> {
-        let query = &scan.queries[partition];
-        scan.snapshot.establish().await?;
-        let mut lease = scan.snapshot.lease(query, scan.queries.len() > 1).await?;
+    pub(crate) async fn start(scan: Arc<Scan>, range: usize, own: Option<Lease>) -> Result<Self> {
+        let query = &scan.queries[range];
+        let mut lease = match own {
+            Some(lease) => lease,
+            None => {
+                scan.snapshot.establish().await?;
+                scan.snapshot.lease(query, scan.queries.len() > 1).await?
+            }
+        };
         let sql = format!("COPY ({query}) TO STDOUT (FORMAT binary)");
         let messages = lease.connection().start_copy(&sql).await;
         let messages = messages.map_err(|error| scan.read_error(&error))?;
         let columns = scan.columns.iter().map(|it| Decoder::new(&it.kind.encoding)).collect();
         let rows = RowDecoder { columns, has_header: false, has_trailer: false };
-        Ok(CopyOut { scan, lease: Some(lease), messages, rows })
+        Ok(CopyOut { scan, lease: Some(lease), freed: None, messages, rows })
     }
 
     /// Whether it keeps another scan from starting.
@@ -93,12 +100,12 @@ impl CopyOut {
         if !self.rows.has_trailer {
             return Err(self.invalid(None, "the result is incomplete"));
         }
-        if let Some(mut lease) = self.lease.take()
-            && (origin.is_computed || origin.has_partitions)
-        {
+        let Some(mut lease) = self.lease.take() else { return Ok(()) };
+        if origin.is_computed || origin.has_partitions {
             let known = snapshot.locked_relations();
             check_not_rewritten(lease.connection(), &known, &snapshot.findings).await?;
         }
+        self.freed = matches!(lease, Lease::Own(_)).then_some(lease);
         Ok(())
     }
 

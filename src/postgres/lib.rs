@@ -26,6 +26,7 @@ mod decode;
 mod filters;
 mod findings;
 mod login;
+mod ordered_ranges;
 mod parameters;
 mod password_file;
 mod rewrites;

@@ -27,11 +27,10 @@ use tokio::sync::mpsc::Sender;
 
 use super::catalog::Origin;
 use super::copy_out::CopyOut;
-use super::snapshot::Snapshot;
+use super::ordered_ranges::send_in_order;
+use super::snapshot::{Lease, Snapshot};
 use super::table::Column;
 
-/// The batches that a scan has at once: one that is sent, and one that waits or is decoded.
-const HELD_BATCH_COUNT: usize = 2;
 /// How long the operators may leave a batch waiting, while another scan waits for the connection.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
@@ -39,8 +38,10 @@ const PAUSE_MAX: Duration = Duration::from_millis(500);
 pub(crate) struct Scan {
     pub(crate) snapshot: Arc<Snapshot>,
     pub(crate) origin: Arc<Origin>,
-    /// One for each task.
+    /// One for each range.
     pub(crate) queries: Vec<String>,
+    /// Set if one task reads all ranges, over this many connections. Otherwise each has a task.
+    pub(crate) connection_count: Option<usize>,
     pub(crate) schema: SchemaRef,
     pub(crate) columns: Vec<Column>,
     /// Those of the queries, for plans.
@@ -50,6 +51,10 @@ pub(crate) struct Scan {
 }
 
 impl Scan {
+    fn task_count(&self) -> usize {
+        if self.connection_count.is_some() { 1 } else { self.queries.len() }
+    }
+
     pub(crate) fn read_error(&self, error: &tokio_postgres::Error) -> Error {
         self.snapshot.error(&self.origin.action(), error)
     }
@@ -65,7 +70,7 @@ impl PostgresScanExec {
     pub(crate) fn new(scan: Scan) -> Self {
         let properties = PlanProperties::new(
             EquivalenceProperties::new(Arc::clone(&scan.schema)),
-            Partitioning::UnknownPartitioning(scan.queries.len()),
+            Partitioning::UnknownPartitioning(scan.task_count()),
             EmissionType::Incremental,
             Boundedness::Bounded,
         )
@@ -83,9 +88,9 @@ pub fn has_open_scales(node: &Arc<dyn ExecutionPlan>) -> bool {
 
 impl DisplayAs for PostgresScanExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Scan { snapshot, origin, queries, columns, filters, limit, .. } = self.scan.as_ref();
+        let Scan { snapshot, origin, columns, filters, limit, .. } = self.scan.as_ref();
         let server = snapshot.server();
-        let tasks = swath_common::units::format_counted(queries.len() as u64, "task");
+        let tasks = swath_common::units::format_counted(self.scan.task_count() as u64, "task");
         write!(f, "Scan postgres {} of {server} in {tasks}", origin.shown)?;
         if !columns.is_empty() {
             let names = Vec::from_iter(columns.iter().map(|column| column.name.as_str()));
@@ -136,38 +141,47 @@ impl ExecutionPlan for PostgresScanExec {
         let batches = stream::once(async move {
             let mut builder = RecordBatchReceiverStream::builder(Arc::clone(&scan.schema), 1);
             let sender = builder.tx();
-            builder.spawn(send_batches(scan, partition, context, sender));
+            builder.spawn(async move {
+                match scan.connection_count {
+                    Some(count) => send_in_order(scan, count, context, sender).await,
+                    None => send_range(&scan, partition, &mut None, &context, &sender).await,
+                }
+            });
             builder.build()
         });
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches.flatten())))
     }
 }
 
-type BatchSender = Sender<datafusion::common::Result<RecordBatch>>;
+pub(crate) type BatchSender = Sender<datafusion::common::Result<RecordBatch>>;
 
-async fn send_batches(
-    scan: Arc<Scan>,
-    partition: usize,
-    context: Arc<TaskContext>,
-    sender: BatchSender,
+/// `own` keeps a connection other than the first from one range to the next.
+pub(crate) async fn send_range(
+    scan: &Arc<Scan>,
+    range: usize,
+    own: &mut Option<Lease>,
+    context: &TaskContext,
+    sender: &BatchSender,
 ) -> datafusion::common::Result<()> {
     let batch_rows = context.session_config().batch_size();
     let reservation = MemoryConsumer::new("PostgresScanExec").register(context.memory_pool());
-    let mut copy = CopyOut::start(scan, partition).await?;
+    let mut copy = CopyOut::start(Arc::clone(scan), range, own.take()).await?;
     while let Some(batch) = copy.next_batch(batch_rows).await? {
-        reservation.try_resize(HELD_BATCH_COUNT * batch.get_array_memory_size())?;
+        let waiting_count = sender.max_capacity() - sender.capacity();
+        reservation.try_resize((waiting_count + 1) * batch.get_array_memory_size())?;
         let permit = loop {
             match tokio::time::timeout(PAUSE_MAX, sender.reserve()).await {
                 Ok(Ok(permit)) => break permit,
                 Ok(Err(_)) => return Ok(()),
                 Err(_) if copy.is_in_the_way() => {
-                    return send_through_disk(batch, copy, &context, &sender).await;
+                    return send_through_disk(batch, copy, context, sender).await;
                 }
                 Err(_) => {}
             }
         };
         permit.send(Ok(batch));
     }
+    *own = copy.freed.take();
     Ok(())
 }
 

@@ -220,18 +220,18 @@ impl Snapshot {
         tokio::select! {
             biased;
             first = self.first_connection() => first.map(Lease::First),
-            Ok(own) = join => Ok(Lease::Own(Box::new(own))),
+            Ok(own) = join => Ok(own),
         }
     }
 
     /// Another connection that sees this snapshot, and has the locks for a query.
-    async fn join(&self, query: &str) -> Result<Connection, tokio_postgres::Error> {
+    pub(crate) async fn join(&self, query: &str) -> Result<Lease, tokio_postgres::Error> {
         let mut connection = Connection::open(&self.route).await?;
         begin(&mut connection).await?;
         let import = format!("SET TRANSACTION SNAPSHOT {}", quote_text(&self.id));
         connection.execute(&import).await?;
         connection.query(&lock_statement(query), &[]).await?;
-        Ok(connection)
+        Ok(Lease::Own(Box::new(connection)))
     }
 }
 

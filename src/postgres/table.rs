@@ -24,7 +24,9 @@ use super::types::ColumnType;
 /// A connection is worth opening for this many pages, of 8 KiB each.
 const RANGE_PAGES_MIN: i64 = 512;
 /// Limit (Reading): Connections that read one table of PostgreSQL
-const RANGES_MAX: usize = 8;
+const CONNECTIONS_MAX: usize = 8;
+/// The length of a range whose rows may have to wait for those before it.
+const SHORT_RANGE_PAGES: i64 = 256;
 
 /// What to read from a server.
 #[derive(Debug, Clone)]
@@ -62,11 +64,12 @@ pub struct PostgresTable {
     pub(crate) origin: Arc<Origin>,
     pub(crate) columns: Vec<Column>,
     schema: SchemaRef,
+    thread_count: usize,
     notes: Notes,
 }
 
 impl PostgresTable {
-    /// Finds the columns of a relation. `zone` is the time zone of the session.
+    /// Finds the columns of a relation. `zone` and `thread_count` are those of the session.
     ///
     /// # Errors
     /// When the server cannot be reached, has no such table or rejects the query.
@@ -75,6 +78,7 @@ impl PostgresTable {
         server: &Server,
         relation: &Relation,
         zone: &str,
+        thread_count: usize,
         notes: Notes,
     ) -> Result<Self> {
         let snapshot = snapshots.get(server).await?;
@@ -108,7 +112,14 @@ impl PostgresTable {
         let fields =
             columns.iter().map(|it| Field::new(&it.name, it.kind.encoding.data_type(&zone), true));
         let schema = Arc::new(Schema::new(Vec::from_iter(fields)));
-        Ok(PostgresTable { snapshot, origin: Arc::new(origin), columns, schema, notes })
+        Ok(PostgresTable {
+            snapshot,
+            origin: Arc::new(origin),
+            columns,
+            schema,
+            thread_count,
+            notes,
+        })
     }
 
     /// Which of its strings are JSON, UUIDs or enums.
@@ -126,11 +137,28 @@ impl PostgresTable {
         Filters { columns: &self.columns, is_utf8: self.snapshot.is_utf8 }
     }
 
-    /// The condition for each task. The last range has no end, and each row has one `ctid`.
-    fn ranges(&self, task_count: usize) -> Vec<Option<String>> {
+    /// How many connections are worth opening, of those that can be busy.
+    fn count_connections(&self, busy_max: usize) -> usize {
+        let worthwhile = (self.origin.page_count.unwrap_or(0) / RANGE_PAGES_MIN) as usize;
+        let allowed = if self.snapshot.scans_ranges { CONNECTIONS_MAX } else { 1 };
+        worthwhile.min(busy_max).clamp(1, allowed)
+    }
+
+    /// The condition of each range, and the connections that read them if one task has them all.
+    /// With a filter or with partitions, the server would repeat work for each short range.
+    fn divide(&self, task_count: usize, is_filtered: bool) -> (Vec<Option<String>>, Option<usize>) {
+        let connection_count = self.count_connections(self.thread_count);
+        if task_count > 1 || connection_count == 1 || is_filtered || self.origin.has_partitions {
+            return (self.ranges(self.count_connections(task_count) as i64), None);
+        }
+        let range_count = self.origin.page_count.unwrap_or(0) / SHORT_RANGE_PAGES;
+        (self.ranges(range_count), Some(connection_count))
+    }
+
+    /// The last range has no end, and each row has one `ctid`.
+    fn ranges(&self, count: i64) -> Vec<Option<String>> {
         let page_count = self.origin.page_count.unwrap_or(0);
-        let count = (page_count / RANGE_PAGES_MIN).min(task_count.min(RANGES_MAX) as i64);
-        if count < 2 || !self.snapshot.scans_ranges {
+        if count < 2 {
             return vec![None];
         }
         let start = |range: i64| format!("'({},0)'::tid", page_count * range / count);
@@ -157,8 +185,11 @@ impl PostgresTable {
         let conditions = conditions.collect::<Result<Vec<_>>>()?;
         let list = Vec::from_iter(columns.iter().map(Column::sent_value)).join(", ");
         let select = format!("SELECT {list} FROM {}", self.aliased_relation());
-        let task_count = if limit.is_some() { 1 } else { state.config().target_partitions() };
-        let queries = Vec::from_iter(self.ranges(task_count).into_iter().map(|range| {
+        let (ranges, connection_count) = match limit {
+            Some(_) => (vec![None], None),
+            None => self.divide(state.config().target_partitions(), !filters.is_empty()),
+        };
+        let queries = Vec::from_iter(ranges.into_iter().map(|range| {
             let conditions = Vec::from_iter(conditions.iter().cloned().chain(range)).join(" AND ");
             let filter = if conditions.is_empty() { "" } else { " WHERE " };
             let limit = limit.map(|count| format!(" LIMIT {}", count.min(i64::MAX as usize)));
@@ -170,6 +201,7 @@ impl PostgresTable {
             snapshot: Arc::clone(&self.snapshot),
             origin: Arc::clone(&self.origin),
             queries,
+            connection_count,
             schema: Arc::new(self.schema.project(&positions)?),
             columns,
             filters: filters.to_vec(),

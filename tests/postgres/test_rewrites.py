@@ -102,6 +102,8 @@ def test_one_connection_is_enough(db, swath):
     attach = f"ATTACH '{address}' AS pg (TYPE postgres)"
     for query in [
         "SELECT count(padding) FROM pg.large",
+        "COPY (FROM pg.large) TO 'large.parquet'",
+        "COPY (FROM pg.large WHERE id IN (SELECT id FROM pg.large)) TO 'large.parquet'",
         "SELECT count(b.padding) FROM pg.large a JOIN pg.large b ON a.id = 100001 - b.id",
         "SELECT count(*) FROM pg.large WHERE id IN (SELECT id FROM pg.large WHERE padding LIKE 'x%')",
     ]:

@@ -3,7 +3,7 @@
 import threading
 
 import pytest
-from support import PASSWORD, error, literal, name, rows, scans
+from support import PASSWORD, error, literal, name, rows, scans, wait_until
 
 ODD_NAMES = [
     "with space",
@@ -225,3 +225,18 @@ def test_each_statement_sees_the_current_table(db, swath):
             db.execute("INSERT INTO t VALUES (1)")
         db.execute("ALTER TABLE t ADD b text DEFAULT 'new'; CREATE TABLE later AS SELECT 5")
         assert session.execute("FROM pg.t, pg.later LIMIT 1").fetchall() == [(1, "new", 5)]
+
+
+def test_a_copy_reads_over_several_connections_and_keeps_the_order(db, swath):
+    db.execute("""CREATE TABLE long_table AS SELECT i AS id, repeat('x', 1000) AS padding, date '2024-01-01' AS day
+        FROM generate_series(1, 40000) i""")
+    flags = ["--threads", "2", "--memory", "64MB"]
+    copy = "COPY (FROM pg.long_table) TO 'out.parquet'"
+    # Nobody reads the output, so the statement pauses.
+    with swath.start(*flags, "-csv", f"{db.attach}; FROM pg.long_table"):
+        wait_until(lambda: len(db.backends("query LIKE '%ctid%'")) == 2)
+    misplaced = "SELECT count(*), count_if(id <> n) FROM (SELECT id, row_number() OVER () AS n FROM 'out.parquet')"
+    assert swath.rows(db.attach, copy, misplaced, flags=flags) == [(40000, 0)]
+    db.execute("UPDATE long_table SET day = 'infinity' WHERE id = 40000")
+    assert "`day`" in swath.error(db.attach, copy, flags=flags)
+    db.wait_for_no_backends()

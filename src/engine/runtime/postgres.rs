@@ -133,9 +133,12 @@ pub(crate) async fn open_table(executor: &Executor, arguments: &[String]) -> Res
         }
     };
     check_allowed(executor, &server)?;
-    let zone = executor.runtime.context().copied_config().options().execution.time_zone.clone();
-    let zone = zone.as_deref().unwrap_or(swath_common::time_zone::UTC);
+    let config = executor.runtime.context().copied_config();
+    let zone = config.options().execution.time_zone.as_deref();
+    let zone = zone.unwrap_or(swath_common::time_zone::UTC);
+    let thread_count = executor.runtime.fit_task_count(config.target_partitions());
+    let Executor { moment, notes, .. } = executor;
     let _paused = executor.timer.pause();
-    PostgresTable::open(&executor.moment.postgres, &server, &relation, zone, executor.notes.clone())
+    PostgresTable::open(&moment.postgres, &server, &relation, zone, thread_count, notes.clone())
         .await
 }
