@@ -51,3 +51,16 @@ def test_all_tables_are_of_one_moment(db, swath):
             _, errors = process.communicate()
     assert process.returncode == 0, errors
     assert swath.rows("FROM 'lake/a' UNION ALL FROM 'lake/m' UNION ALL FROM 'lake/z'") == [(2,)] * 3
+
+
+def test_an_export_that_loses_a_deadlock_starts_again(db, swath):
+    db.execute("CREATE TABLE a AS SELECT 1 AS version; CREATE TABLE z AS TABLE a")
+    with db.server.connect(db.name) as writer:
+        # The first to look for a deadlock is ended.
+        writer.execute("SET deadlock_timeout = '1min'; BEGIN; TRUNCATE z")
+        with swath.start(f"{db.attach}; EXPORT DATABASE pg TO 'lake'") as process:
+            db.wait_for_blocked_backend()
+            writer.execute("TRUNCATE a; INSERT INTO a VALUES (2); INSERT INTO z VALUES (2); COMMIT")
+            _, errors = process.communicate()
+    assert process.returncode == 0, errors
+    assert swath.rows("FROM 'lake/a' UNION ALL FROM 'lake/z'") == [(2,)] * 2

@@ -105,3 +105,20 @@ fn a_second_conversion_replaces_all_tables_or_none() {
     assert_eq!(read("FROM a, mine, kept"), "3,4,9\n");
     assert!(!dir.path().join("lake/old_rows").exists());
 }
+
+#[cfg(unix)]
+#[test]
+fn the_tables_may_need_more_open_files_than_the_shell_allows() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let tables =
+        String::from_iter((0..12).map(|it| format!("CREATE TABLE t{it} AS SELECT 1 AS n;")));
+    let mut command = std::process::Command::new("sh");
+    command.args([
+        "-c",
+        r#"ulimit -Sn 64 && exec "$0" --no-cache "$1""#,
+        env!("CARGO_BIN_EXE_swath"),
+    ]);
+    let output = command.arg(tables + "EXPORT DATABASE 'out'").current_dir(&dir).output();
+    let output = output.expect("it runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}

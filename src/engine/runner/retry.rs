@@ -216,7 +216,10 @@ impl Runner {
                 Err(error) => error,
             };
             cancellation.commit_point.reopen();
-            if planner.executor.has_emitted_rows.load(Ordering::Relaxed) {
+            // Only the enclosing statement can take another moment.
+            let has_lost_moment =
+                self.inherited.moment.is_some() && error.is_transient() && !error.is_conflict();
+            if has_lost_moment || planner.executor.has_emitted_rows.load(Ordering::Relaxed) {
                 return Err(planner.inputs.locate_error(error, &planner.executor).await);
             }
             let Some(cause) = attempts.find_cause(&error, &planner.inputs.sources, &self.session)

@@ -154,7 +154,7 @@ impl Commit {
 
     /// Rejects a rewrite of a directory from itself while a replaced file is open for writing.
     fn check_not_open_for_writing(&self, replaced: &[PathBuf]) -> io::Result<()> {
-        if self.options.read_version.is_none() {
+        if self.options.read_version.is_none() || replaced.is_empty() {
             return Ok(());
         }
         let open = OpenFiles::scan();

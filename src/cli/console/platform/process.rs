@@ -18,19 +18,13 @@ pub(crate) fn duplicate_stdin() -> std::io::Result<std::fs::File> {
     Ok(handle.try_clone_to_owned()?.into())
 }
 
-/// Runs the command with as much stack and as many open files as it would have on Linux.
+/// Runs the command with as much stack as it would have on Linux, and with enough open files for a
+/// transaction on many directories.
 pub(crate) fn run_main(main: impl FnOnce() -> ExitCode + Send + Copy + 'static) -> ExitCode {
     const STACK_LEN_BYTES: usize = 8 << 20;
-    #[cfg(target_os = "macos")]
-    {
-        use rustix::process::{Resource, getrlimit, setrlimit};
-        /// The highest limit that every version accepts. The default is 256.
-        const OPEN_MAX: u64 = 10_240;
-        let mut limit = getrlimit(Resource::Nofile);
-        let wanted = limit.maximum.unwrap_or(OPEN_MAX).min(OPEN_MAX);
-        limit.current = limit.current.map(|current| current.max(wanted));
-        let _ = setrlimit(Resource::Nofile, limit);
-    }
+    const OPEN_FILES_MIN: u64 = 65_536;
+    // The system may allow fewer.
+    let _ = rlimit::increase_nofile_limit(OPEN_FILES_MIN);
     // Also needed for `--color always`, which skips terminal detection.
     super::terminal::enable_ansi();
     // The main thread of Windows has 1 MB.
