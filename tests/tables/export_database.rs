@@ -57,7 +57,7 @@ fn an_import_restores_the_objects_of_the_session() {
         for sql in OBJECTS.into_iter().chain(["CREATE TEMP TABLE scratch AS SELECT 1"]) {
             query(&original, sql);
         }
-        let target = with_slashes(&dir.path().join("backup"));
+        let target = with_slashes(dir.path().join("backup"));
         let summary = query(&original, &format!("EXPORT DATABASE '{target}' (FORMAT {format})"));
         assert_eq!(summary.len(), 2, "{format}");
         let restored = session(Some(&dir.path().join("restored")));
