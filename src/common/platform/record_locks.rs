@@ -5,21 +5,63 @@
 //! So a descriptor stays open, and is used again, for as long as the process has another one. Locks
 //! on it belong to the descriptor, so that they conflict with those of the other library.
 
+use std::fs::File;
 use std::io;
+use std::ops::Deref;
 use std::path::Path;
+use std::sync::Arc;
+
+/// A file that is open for reading. Others may share its descriptor, so each read needs an offset.
+#[derive(Debug)]
+pub struct SharedFile {
+    file: Arc<File>,
+    #[cfg(unix)]
+    keeps_locks: bool,
+}
+
+impl SharedFile {
+    /// Dropping it releases no lock of the process.
+    pub fn open(path: &Path, open_new: impl FnOnce() -> io::Result<File>) -> io::Result<Self> {
+        #[cfg(unix)]
+        return Ok(SharedFile { file: unix::open(path, false, open_new)?, keeps_locks: true });
+        #[cfg(windows)]
+        return path.metadata().and_then(|_| open_new()).map(SharedFile::from);
+    }
+}
+
+/// For a file that nobody locks.
+impl From<File> for SharedFile {
+    fn from(file: File) -> Self {
+        SharedFile {
+            file: Arc::new(file),
+            #[cfg(unix)]
+            keeps_locks: false,
+        }
+    }
+}
+
+impl Deref for SharedFile {
+    type Target = File;
+
+    fn deref(&self) -> &File {
+        &self.file
+    }
+}
+
+#[cfg(unix)]
+impl Drop for SharedFile {
+    fn drop(&mut self) {
+        if self.keeps_locks {
+            unix::close(std::os::fd::AsRawFd::as_raw_fd(&self.file));
+        }
+    }
+}
 
 /// The first bytes of a file.
 pub fn read_start<const LEN: usize>(path: &Path) -> io::Result<[u8; LEN]> {
     let mut bytes = [0; LEN];
-    #[cfg(unix)]
-    {
-        let file = unix::open(path, false, || std::fs::File::open(path))?;
-        let read = super::files::read_exact_at(&file, &mut bytes, 0);
-        unix::close(std::os::fd::AsRawFd::as_raw_fd(&file));
-        read?;
-    }
-    #[cfg(windows)]
-    super::files::read_exact_at(&std::fs::File::open(path)?, &mut bytes, 0)?;
+    let file = SharedFile::open(path, || File::open(path))?;
+    super::files::read_exact_at(&file, &mut bytes, 0)?;
     Ok(bytes)
 }
 

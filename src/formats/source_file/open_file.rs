@@ -1,6 +1,5 @@
 //! Positional reads of an open file, with the check that it has not changed since it was listed.
 
-use std::fs::File;
 use std::io::{self, Read};
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,10 +10,12 @@ use swath_common::error::{Error, Place, Result};
 use swath_common::interruption::check_interruption;
 use swath_common::platform::files::{read_ahead, read_exact_at};
 use swath_common::platform::identity::Inode;
+use swath_common::platform::record_locks::SharedFile;
 use swath_storage::object_store::{Object, ObjectReader};
 
 use super::private_copy::PrivateCopy;
 use super::{Backing, Identity, SourceFile};
+use crate::sqlite::may_be_database;
 
 /// A read of an object up to this length is usually followed by others nearby.
 const SHORT_READ_LEN_MAX_BYTES: usize = 4 * 1024;
@@ -30,7 +31,7 @@ pub struct OpenFile {
 
 #[derive(Debug)]
 enum Handle {
-    Local(File),
+    Local(SharedFile),
     /// An object, and the bytes that were fetched for the last short read.
     Object(Arc<Object>, Mutex<ReadAheadWindow>),
     PrivateCopy(PrivateCopy),
@@ -81,9 +82,15 @@ impl SourceFile {
     pub(crate) fn open_unchecked(self: &Arc<Self>) -> Result<OpenFile> {
         check_interruption()?;
         let bytes = match &self.bytes {
-            Backing::Local(path, sandbox) => Handle::Local(
-                sandbox.open(path).map_err(|error| Error::io("open file", &self.name, &error))?,
-            ),
+            Backing::Local(path, sandbox) => {
+                // A descriptor that is used again has not passed the check of this sandbox.
+                let opened = if may_be_database(path) && sandbox.allows(path) {
+                    SharedFile::open(path, || sandbox.open(path))
+                } else {
+                    sandbox.open(path).map(SharedFile::from)
+                };
+                Handle::Local(opened.map_err(|error| Error::io("open file", &self.name, &error))?)
+            }
             Backing::Object(object) => Handle::Object(Arc::clone(object), Mutex::default()),
             Backing::PrivateCopy(bytes) => Handle::PrivateCopy(bytes.clone()),
             Backing::Member(member) => return member.decompressed(&self.name)?.open(),

@@ -124,7 +124,7 @@ impl FileFormat for SqliteFormat {
 }
 
 /// Whether a local file may be a database by its name, which spares most files a system call.
-fn may_be_database(path: &Path) -> bool {
+pub(crate) fn may_be_database(path: &Path) -> bool {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let extension = Compression::strip_extension(name).rsplit_once('.');
     !extension.is_some_and(|(_, extension)| InputFormat::is_known_extension(extension))
