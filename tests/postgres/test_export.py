@@ -64,3 +64,15 @@ def test_an_export_that_loses_a_deadlock_starts_again(db, swath):
             _, errors = process.communicate()
     assert process.returncode == 0, errors
     assert swath.rows("FROM 'lake/a' UNION ALL FROM 'lake/z'") == [(2,)] * 2
+
+
+def test_a_table_that_may_not_be_read_fails_the_export_and_keeps_its_copy(db, swath):
+    db.execute("""CREATE TABLE a AS SELECT 1 AS id; CREATE SCHEMA private; CREATE TABLE private.z AS TABLE a;
+        GRANT SELECT ON a TO PUBLIC""")
+    swath.rows(db.attach, "EXPORT DATABASE pg TO 'lake'")
+    address = f"host={db.server.directory} port={db.server.port} dbname={db.name} user=app"
+    refusal = swath.error(f"ATTACH '{address}' AS pg (TYPE postgres)", "EXPORT DATABASE pg TO 'lake'")
+    assert "permission denied to export private.z" in refusal
+    assert swath.rows("FROM 'lake/private_z'") == [(1,)]
+    one_schema = f"ATTACH '{address}' AS pg (TYPE postgres, SCHEMA 'public')"
+    assert swath.rows(one_schema, "EXPORT DATABASE pg TO 'other'") == [("a", "other/a", 1)]

@@ -3,7 +3,6 @@
 
 use datafusion::catalog::MemTable;
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_common::notes::NoteKind;
 use swath_common::units::format_first;
 use swath_sql::ast::{ObjectName, build};
 use swath_sql::statement::declarations::Declarations;
@@ -64,11 +63,14 @@ impl Contents {
         let database = executor.storage.attachments.get(name)?;
         let default_schema = database.default_schema().map(str::to_string);
         let StoredTables { tables, denied } = databases::lock_tables(executor, database).await?;
+        // Without them, the export would be incomplete, and would delete their earlier copies.
         if !denied.is_empty() {
             let names = denied.into_iter().map(|(schema, table)| format!("{schema}.{table}"));
             let names = format_first(names, NAMES_SHOWN_MAX);
-            let message = format!("skipped the tables that the user may not read: {names}");
-            executor.notes.add(NoteKind::Skipped, message);
+            return Err(Error::sql(format!("permission denied to export {names}"))
+                .with_code(ErrorCode::InsufficientPrivilege)
+                .hint("grant the user SELECT on each table, and USAGE on its schema")
+                .hint("to export one schema, attach the database with (SCHEMA 'name')"));
         }
         // An empty export would delete the earlier one.
         if tables.is_empty() {
