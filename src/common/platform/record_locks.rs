@@ -208,7 +208,7 @@ mod unix {
     }
 
     unsafe extern "C" fn close_for_sqlite(number: c_int) -> c_int {
-        // SAFETY: SQLite owns a descriptor that is not one of ours.
+        // SAFETY: a descriptor that is not in `DESCRIPTORS` belongs to SQLite.
         if close(number) { 0 } else { unsafe { libc::close(number) } }
     }
 
