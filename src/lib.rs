@@ -307,9 +307,9 @@ pub use swath_engine::binding::{TransactionStep, UpdateCheck};
 pub use swath_engine::{
     Answer, AnswerKind, AnswerReader, AnswerStream, ColumnIndex, CompactOptions, CompactReport,
     Description, Effect, Engine, EngineBuilder, Error, ErrorCode, ErrorKind, FromSql, Handle,
-    IsolationLevel, Note, NoteKind, Notes, Param, Parameter, Params, Place, Restart, Result, Row,
-    Session, SessionOptions, Statement, Transaction, TransactionStatus, ValueRef, Watch,
-    WriteReport, params, positional_params,
+    IsolationLevel, LoadState, LoadedFile, Note, NoteKind, Notes, Param, Parameter, Params, Place,
+    Restart, Result, Row, Session, SessionOptions, Statement, Transaction, TransactionStatus,
+    ValueRef, Watch, WriteReport, params, positional_params,
 };
 pub use swath_exec::progress::Progress;
 pub use swath_exec::stage_graph::StageGraph;

@@ -420,4 +420,15 @@ impl Stream {
         let notes = self.0.get()?.notes().list();
         Ok(notes.into_iter().map(|note| (note.kind.name(), note.message)).collect())
     }
+
+    /// What a load has done with each file, as the fields of `swath.LoadedFile`.
+    fn loaded_files(&self) -> PyResult<Vec<LoadedFileFields>> {
+        let files = self.0.get()?.notes().loaded_files().into_iter();
+        Ok(files
+            .map(|it| (it.file, it.state.name(), it.time, it.rows, it.rejected_rows, it.reason))
+            .collect())
+    }
 }
+
+type LoadedFileFields =
+    (String, &'static str, Option<std::time::SystemTime>, Option<u64>, Option<u64>, Option<String>);

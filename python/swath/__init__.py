@@ -52,6 +52,7 @@ from ._errors import (
     UndefinedFunctionException,
     Warning,
 )
+from ._loads import LoadedFile
 from ._relation import Relation
 from ._result import Result
 from ._swath import __version__ as __version__
@@ -110,6 +111,7 @@ __all__ = [
     "InvalidInputException",
     "NotImplementedException",
     "NotSupportedError",
+    "LoadedFile",
     "Note",
     "OperationalError",
     "OutOfMemoryException",

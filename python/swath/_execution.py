@@ -15,6 +15,7 @@ from typing import Any
 from . import _params
 from ._errors import Error, InterfaceError, Note, OperationalError, ProgrammingError, warn
 from ._fatal_notes import FatalNotes
+from ._loads import LoadedFile
 from ._functions import explain_failure
 from ._progress import Progress
 from ._swath import Handle, Session, Statement, Stream, Table
@@ -52,6 +53,7 @@ class Execution:
     def __init__(self, shows_progress: bool | None, sources: object, checks_thread: bool) -> None:
         self.handle = Handle()
         self.notes: list[Note] = []
+        self.loaded_files: list[LoadedFile] = []
         self.has_ended = False
         self.is_write = False
         self._fatal_notes: FatalNotes | None = None
@@ -177,6 +179,7 @@ class Execution:
         stream, self._stream, self._failure = self._stream, None, failure
         if stream and not isinstance(failure, OperationalError):
             self.notes = [Note(message, kind) for kind, message in stream.notes()]
+            self.loaded_files = [LoadedFile(*fields) for fields in stream.loaded_files()]
         self._sources = None
 
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from . import _display, _values
 from ._errors import InterfaceError, Note, ProgrammingError
 from ._execution import Execution, Restarted
+from ._loads import LoadedFile
 from ._logical import LogicalTypes
 from ._rows import Rows
 from ._spool import Spool
@@ -59,6 +60,11 @@ class Result(Rows):
     def notes(self) -> list[Note]:
         """What was inferred, skipped or converted. Notes are known once all rows were read."""
         return list(self._execution.notes) if self._execution else []
+
+    @property
+    def loaded_files(self) -> list[LoadedFile]:
+        """What a `COPY INTO` has done with each file of its source. Empty for other statements."""
+        return list(self._execution.loaded_files) if self._execution else []
 
     def fetchone(self) -> Row | None:
         """The next row, or None after the last. Use iteration or a cursor for many rows."""

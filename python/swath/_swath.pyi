@@ -1,4 +1,5 @@
 from collections.abc import Callable, Iterable, Sequence
+from datetime import datetime
 from typing import Any, final
 
 from ._frames import Source
@@ -83,6 +84,7 @@ class Stream:
     def kind(self) -> str: ...
     def read(self, min_rows: int, may_restart: bool, on_tick: Callable[[], None]) -> Table | None: ...
     def notes(self) -> list[tuple[str, str]]: ...
+    def loaded_files(self) -> list[tuple[str, str, datetime | None, int | None, int | None, str | None]]: ...
 
 @final
 class Table:

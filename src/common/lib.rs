@@ -15,6 +15,7 @@ pub mod error;
 pub mod forward_scan;
 pub mod hash_index;
 pub mod interruption;
+pub mod loaded_file;
 pub mod logical_type;
 pub mod nested_types;
 pub mod nested_values;

@@ -118,6 +118,8 @@ pub struct ReadOptions {
     pub format: FormatOptions,
     /// Types that the user gave to columns, by lower-case name.
     pub types: BTreeMap<String, DataType>,
+    /// The new names of columns, by their lower-case names in the files.
+    pub renames: BTreeMap<String, String>,
     /// Types that the user gave to the first columns, in their order.
     pub types_in_order: Vec<DataType>,
     /// The logical types among `types`.
@@ -257,7 +259,7 @@ fn canonical_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub const OPTIONS: [OptionDoc; 61] = [
+pub const OPTIONS: [OptionDoc; 62] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters; '' for none [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -355,6 +357,7 @@ pub const OPTIONS: [OptionDoc; 61] = [
         "Stop at the first empty row after the first row of data [false]",
     ),
     any("types", "MAP", "Column types, by name or as a list in column order [detected]"),
+    any("rename", "MAP", "New names for columns, such as {'Country/Region': 'country'}"),
     any(
         "schema",
         "WORD",
@@ -645,6 +648,13 @@ impl ReadOptions {
                 (self.types_in_order, self.logical_types_in_order) = types.into_iter().unzip();
                 self.overridden_defaults = None;
             }
+            "rename" => match value {
+                OptionValue::Map(pairs) if pairs.iter().all(|(_, new)| !new.is_empty()) => {
+                    self.renames
+                        .extend(pairs.iter().map(|(old, new)| (old.to_lowercase(), new.clone())));
+                }
+                _ => return Err(wrong(name, "{'name in the file': 'new name'}", value)),
+            },
             "auto_type_candidates" => {
                 let types = list(name, value)?.into_iter().map(|name| Ok(parse_type(&name)?.0));
                 self.type_candidates = Some(types.collect::<Result<_>>()?);

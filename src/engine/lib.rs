@@ -38,6 +38,7 @@ mod watch;
 pub mod write;
 
 pub use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
+pub use swath_common::loaded_file::{LoadState, LoadedFile};
 pub use swath_common::notes::{Note, NoteKind, Notes};
 pub use swath_sql::params::{Param, Params};
 pub use swath_sql::statement::transaction::IsolationLevel;

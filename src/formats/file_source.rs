@@ -46,7 +46,7 @@ use super::parquet::{Footer, RowGroup};
 use super::prefetch::{Prefetcher, SharedExtents};
 use super::source_file::SourceFile;
 use super::sqlite::Scope;
-use super::{FileLayout, FilePart, ReadRequest, Wanted};
+use super::{FileLayout, FilePart, ReadRequest, Rows, Wanted};
 
 /// The name of the metric for bytes read, as in DataFusion.
 pub const READ_BYTES: &str = "bytes_scanned";
@@ -157,6 +157,8 @@ pub struct RowSource {
     label: &'static str,
     on_error: OnError,
     rejects: Arc<Rejects>,
+    /// Whether the notes get the row count of each file, so that no filter may skip rows.
+    counts_rows: bool,
     /// A filter that operators above the scan apply. The scan may still return rows that fail it.
     predicate: Option<Arc<dyn PhysicalExpr>>,
     columns: Option<ColumnCache>,
@@ -185,6 +187,7 @@ impl RowSource {
             label,
             on_error: options.on_error,
             rejects: Arc::new(Rejects::counted(options.max_rejects)),
+            counts_rows: false,
             predicate: None,
             columns: None,
             extents: SharedExtents::default(),
@@ -196,6 +199,17 @@ impl RowSource {
     #[must_use]
     pub fn with_column_cache(self, columns: Option<ColumnCache>) -> Self {
         RowSource { columns, ..self }
+    }
+
+    /// Sets whether the notes get the row count of each file.
+    #[must_use]
+    pub fn with_row_counts(self, counts_rows: bool) -> Self {
+        RowSource { counts_rows, ..self }
+    }
+
+    /// Whether the notes get the row count of each file.
+    pub fn counts_rows(&self) -> bool {
+        self.counts_rows
     }
 
     /// Sets the statement in whose transactions SQLite files are read.
@@ -243,6 +257,7 @@ impl RowSource {
             wanted,
             on_error,
             rejects,
+            counts_rows: _,
             table_schema: _,
             projection: _,
             predicate: _,
@@ -300,6 +315,7 @@ impl FileSource for RowSource {
             columns: self.columns.clone(),
             prefetcher,
             scope: self.scope.clone(),
+            counts_rows: self.counts_rows,
             ..opener
         });
         let file_schema = self.table_schema.file_schema();
@@ -371,9 +387,8 @@ impl FileSource for RowSource {
         let propagation = vec![PushedDown::No; filters.len()];
         let propagation = FilterPushdownPropagation::with_parent_pushdown_result(propagation);
         // Whether a row is rejected must not depend on the filters.
-        let usable = filters
-            .into_iter()
-            .filter(|filter| self.on_error != OnError::Reject && !is_volatile(filter));
+        let needs_all_rows = self.on_error == OnError::Reject || self.counts_rows;
+        let usable = filters.into_iter().filter(|filter| !needs_all_rows && !is_volatile(filter));
         let filters: Vec<_> = self.predicate.iter().cloned().chain(usable).collect();
         if filters.is_empty() {
             return Ok(propagation);
@@ -417,6 +432,7 @@ struct RowOpener {
     columns: Option<ColumnCache>,
     prefetcher: Option<Arc<Mutex<Prefetcher>>>,
     scope: Scope,
+    counts_rows: bool,
 }
 
 impl RowOpener {
@@ -432,27 +448,22 @@ impl RowOpener {
                 .iter()
                 .any(|column| partition_columns.iter().any(|field| field.name() == column.name()))
         });
+        let mut varying = None;
         if is_varying {
-            let varying = predicate.map(|predicate| (predicate, partition_columns));
-            return RowOpener {
-                request: Arc::new(request),
-                read,
-                varying,
-                columns: None,
-                prefetcher: None,
-                scope: Scope::default(),
-            };
+            varying = predicate.map(|predicate| (predicate, partition_columns));
+        } else {
+            // The reader cannot use a predicate on columns that it does not decode.
+            request.predicate =
+                predicate.and_then(|it| reassign_expr_columns(it, &request.schema).ok());
         }
-        // The reader cannot use a predicate on columns that it does not decode.
-        request.predicate =
-            predicate.and_then(|predicate| reassign_expr_columns(predicate, &request.schema).ok());
         RowOpener {
             request: Arc::new(request),
             read,
-            varying: None,
+            varying,
             columns: None,
             prefetcher: None,
             scope: Scope::default(),
+            counts_rows: false,
         }
     }
 
@@ -477,6 +488,7 @@ impl FileOpener for RowOpener {
         let request = self.request_for(&file)?;
         let (read, prefetcher) = (self.read.clone(), self.prefetcher.clone());
         let scope = self.scope.clone();
+        let counts_rows = self.counts_rows;
         let cache_request =
             self.columns.as_ref().and_then(|columns| columns.cache_request(&plan, &request));
         Ok(Box::pin(async move {
@@ -516,6 +528,7 @@ impl FileOpener for RowOpener {
                 Some(cache_request) => cache_request.read(open)?,
                 None => open(&request)?,
             };
+            let rows = if counts_rows { count_rows(rows, &plan, &request.notes) } else { rows };
             // The CSV reader reports progress as it goes. Other formats report it at the end.
             let rest = if plan.layout.csv().is_some() { 0 } else { len };
             let notes = request.notes.clone();
@@ -528,4 +541,20 @@ impl FileOpener for RowOpener {
             Ok(futures::stream::iter(batches).boxed())
         }))
     }
+}
+
+/// Passes the batches on, and gives their row count to the notes after the last.
+fn count_rows(mut rows: Rows, plan: &FilePlan, notes: &Notes) -> Rows {
+    let file = Arc::clone(&plan.file);
+    let split = plan.split.as_ref().map_or(0, |split| split.idx);
+    let notes = notes.clone();
+    let mut row_count = 0;
+    Box::new(std::iter::from_fn(move || {
+        let batch = rows.next();
+        match &batch {
+            Some(batch) => row_count += batch.as_ref().map_or(0, |it| it.num_rows() as u64),
+            None => notes.set_split_rows(&file.name, split, row_count),
+        }
+        batch
+    }))
 }

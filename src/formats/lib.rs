@@ -297,6 +297,9 @@ impl FileLayout {
     /// The position in the file of a column of the dataset.
     pub fn position_of_column(&self, spec: &ColumnSpec) -> Option<usize> {
         match &spec.source_name {
+            _ if !spec.stored_names.is_empty() => {
+                spec.stored_names.iter().find_map(|name| self.position_of(name))
+            }
             Some(name) => self.columns.iter().position(|column| column.name == *name),
             None => self.position_of(spec.field_name()),
         }

@@ -51,19 +51,19 @@ def test_the_daily_job(connection_string, tmp_path):
     container = ContainerClient.from_connection_string(connection_string, "shop")
     container.create_container()
 
-    def swath(sql, *flags, succeeds=True):
+    def swath(sql, *flags):
         command = [os.path.abspath(os.environ["SWATH_PROGRAM"]), "--catalog", "shop", "-csv", "--no-header"]
         environment = {"HOME": str(tmp_path), "AZURE_STORAGE_CONNECTION_STRING": connection_string}
         done = subprocess.run(
             [*command, *flags, "-f", "-"], input=sql, cwd=tmp_path, env=environment, capture_output=True, text=True
         )
-        assert (done.returncode == 0) == succeeds, done.stderr
+        assert done.returncode == 0, done.stderr
         return done
 
-    def run_job(succeeds=True):
+    def run_job():
         values = ["inbox=az://shop/raw/", "fixes=az://shop/fixes.csv", "gone=737", "report=az://shop/revenue.csv"]
         flags = [part for value in values for part in ("-P", value)]
-        return swath(file_of_guide("daily.sql"), *flags, succeeds=succeeds)
+        return swath(file_of_guide("daily.sql"), *flags)
 
     def report():
         return container.download_blob("revenue.csv").readall().decode().splitlines()[1:]
@@ -80,11 +80,12 @@ def test_the_daily_job(connection_string, tmp_path):
         assert report() == ["2024-03-04,2,30.00", "2024-03-05,1,40.50"]
 
     container.upload_blob("raw/wednesday.csv", "id,day,customer,amount\n5,2024-03-06,ann,50\n6,2024-03-06,bob,6,0\n")
-    assert "wednesday.csv:3" in run_job(succeeds=False).stderr
+    assert "set aside az://shop/raw/wednesday.csv (line 3" in run_job().stderr
     assert swath("SELECT sum(amount) FROM 'az://shop/lake'").stdout == "70.50\n"
     swath("COPY INTO 'az://shop/lake' FROM 'az://shop/raw/' (ON_ERROR 'reject')")
     assert swath("SELECT line FROM 'az://shop/lake_rejects/'").stdout == "3\n"
 
-    swath("UPDATE 'az://shop/lake' SET amount = 0; RESTORE 'az://shop/lake' TO VERSION AS OF 3")
+    version = swath("SELECT max(version) FROM history('az://shop/lake')").stdout.strip()
+    swath(f"UPDATE 'az://shop/lake' SET amount = 0; RESTORE 'az://shop/lake' TO VERSION AS OF {version}")
     run_job()
     assert report() == ["2024-03-04,2,30.00", "2024-03-05,1,40.50", "2024-03-06,1,50.00"]

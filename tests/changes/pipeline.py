@@ -1,7 +1,8 @@
 """Runs the job of docs/guide/run-a-daily-job.md while files arrive and people do things to the project.
 
 After each step, the table must have the rows of a model. A job may fail only after a step that allows it, and
-must then have changed nothing. The scripts are taken from the manual, and adapted to the other kinds of table.
+must then have changed nothing. The same holds if it sets a file aside. The scripts are taken from the manual, and
+adapted to the other kinds of table. Half of the projects run them without `ON_ERROR`.
 """
 
 import argparse
@@ -53,8 +54,10 @@ class Project:
         self.scale, self.job_seconds, self.events = 2, 0.1, collections.Counter()
         (self.path / "raw").mkdir(parents=True)
         (self.path / "fixes.csv").write_text("id,amount\n0,1\n")
+        self.sets_aside = chance.random() < 0.5
         for name in ["setup.sql", "daily.sql"]:
-            (self.path / name).write_text(read_script(name, kind))
+            script = read_script(name, kind)
+            (self.path / name).write_text(script if self.sets_aside else script.replace("(ON_ERROR 'skip_file')", ""))
         self.execute("-f", "setup.sql")
 
     def start(self, *arguments):
@@ -71,7 +74,7 @@ class Project:
 
     def start_job(self):
         values = {"inbox": self.inbox, "fixes": "fixes.csv", "gone": self.gone, "report": "revenue.csv"}
-        return self.start("--fatal-notes", "-f", "daily.sql", *(f"-P{key}={value}" for key, value in values.items()))
+        return self.start("-f", "daily.sql", *(f"-P{key}={value}" for key, value in values.items()))
 
     def read_table(self):
         text = self.execute("--format", "csv", "--no-header", f"SELECT id, day, customer, amount FROM {self.table}")
@@ -85,18 +88,19 @@ class Project:
         return [self.rows, loaded, merged, {key: row for key, row in merged.items() if row[1] != self.gone}]
 
     def run_job(self, may_fail=False):
-        """Returns the messages of a job that has failed."""
+        """Returns the messages of a job that has failed, or has set a file aside."""
         started, job = time.monotonic(), self.start_job()
         _, messages = job.communicate()
-        assert job.returncode == 0 or may_fail and job.returncode in (1, 2, 3), messages
-        if job.returncode == 0:
+        has_failed = job.returncode != 0 or "note: set aside" in messages
+        assert not has_failed or may_fail and job.returncode in (0, 1, 2, 3), messages
+        if not has_failed:
             self.rows, self.pending, self.job_seconds = self.job_states()[-1], {}, time.monotonic() - started
             report = list(csv.DictReader((self.path / "revenue.csv").read_text().splitlines()))
             assert sum(Decimal(day["total"]) for day in report) == sum(row[2] for row in self.rows.values())
         found = self.read_table()
         assert found == sorted(self.rows.items()), f"{set(found) ^ set(self.rows.items())} after: {messages}"
-        self.events["jobs that failed and changed nothing"] += job.returncode != 0
-        return messages if job.returncode else None
+        self.events["jobs that failed and changed nothing"] += has_failed
+        return messages if has_failed else None
 
     def new_name(self, extension=""):
         self.count += 1
@@ -153,13 +157,18 @@ class Project:
     def change_columns(self):
         edit = self.chance.choice([
             lambda lines: [[*line, "coupon"] for line in lines],
-            lambda lines: [[*line[:2], line[3]] for line in lines],
             lambda lines: lines[1:],
             lambda _: [["<html>"], ["<body>Not found</body>"], ["</html>"]],
         ])
         path, rows = self.write_file(edit)
         assert path.name in self.run_job(may_fail=True)
         self.withdraw(path, rows)
+
+    def omit_column(self):
+        path, rows = self.write_file(lambda lines: [[*line[:2], line[3]] for line in lines])
+        self.pending |= {key: (day, "", amount) for key, (day, _, amount) in rows.items()}
+        if self.run_job(may_fail=self.has_changed_notation):
+            self.withdraw(path, rows)
 
     def reorder_columns(self):
         path, rows = self.write_file(lambda lines: [line[::-1] for line in lines])
@@ -170,6 +179,8 @@ class Project:
         self.scale = 4 if self.scale == 2 else min(self.scale + 1, 9)
         path, rows = self.write_file(amount=Decimal(1) / 4 + Decimal(1).scaleb(-self.scale))
         messages = self.run_job(may_fail=True)
+        if messages and self.sets_aside:
+            messages = self.start(f"COPY INTO {self.table} FROM '{self.inbox}'").communicate()[1]
         if hint := re.search(r"ALTER TABLE .*", messages or ""):
             self.execute(hint[0])
             messages = self.run_job(may_fail=self.has_changed_notation)
@@ -237,7 +248,7 @@ class Project:
 
     def decide_on_duplicates(self, may_fail):
         if messages := self.run_job(may_fail):
-            assert "ON_DUPLICATE" in messages, messages
+            assert "ON_DUPLICATE" in messages or self.sets_aside and "same content" in messages, messages
             self.execute(f"COPY INTO {self.table} FROM '{self.inbox}' (ON_DUPLICATE 'skip')")
             self.run_job()
 
@@ -287,6 +298,7 @@ STEPS = {
     Project.arrive: 10,
     Project.change_notation: 0.5,
     Project.change_columns: 1,
+    Project.omit_column: 0.5,
     Project.reorder_columns: 1,
     Project.need_more_digits: 0.5,
     Project.correct: 2,

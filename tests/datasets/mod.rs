@@ -8,6 +8,7 @@ mod layouts;
 mod many_files;
 mod partition_keys;
 mod partition_pruning;
+mod renames;
 #[cfg(unix)]
 mod roots;
 mod siblings;

@@ -1,25 +1,30 @@
 //! COPY INTO, with each kind of table as the target.
 
 mod ambiguity;
+mod bad_files;
 mod changed_files;
+mod daily_files;
 mod defaults;
 mod deliveries;
 mod inheritance;
+mod inspection;
 mod notation;
 #[cfg(unix)]
 mod private_rejects;
 mod recognition;
 mod schema_changes;
 mod selection;
+mod source_columns;
 mod source_layouts;
 mod target;
 
 use std::fs;
 use std::path::Path;
+use std::time::SystemTime;
 
 use swath::{Engine, ErrorCode};
 
-use self::Step::{Do, Fails, Gives, Notes, Run, Stops, Write};
+use self::Step::{Do, Fails, Gives, Notes, Run, Shows, Stops, Write};
 use crate::support::file_url;
 
 /// In SQL, `@` is a scratch directory and `#` the FORMAT option.
@@ -32,6 +37,8 @@ enum Step {
     Write(&'static str, &'static str),
     Run(&'static str),
     Gives(&'static str, &'static str),
+    /// Checks that the result contains this.
+    Shows(&'static str, &'static str),
     Fails(&'static str, &'static str),
     /// Fails because it may double or forget rows.
     Stops(&'static str, &'static str),
@@ -96,6 +103,10 @@ fn check_kind(format: &str, columns: &str, steps: &[Step]) {
             }
             Run(sql) => assert_eq!(run(sql).err(), None, "{format}: {sql}"),
             Gives(sql, rows) => assert_eq!(run(sql).as_deref(), Ok(rows), "{format}: {sql}"),
+            Shows(sql, part) => {
+                let rows = run(sql).expect(sql);
+                assert!(rows.contains(part), "{format}: {sql}: {rows}");
+            }
             Fails(sql, part) => {
                 let error = run(sql).expect_err(sql);
                 assert!(error.contains(part), "{format}: {sql}: {error}");
@@ -236,6 +247,28 @@ fn the_record_follows_restore_and_survives_checkpoints() {
 }
 
 #[test]
+fn a_backfill_is_remembered_for_the_files_that_existed_at_the_first_load() {
+    let steps = [
+        FIRST,
+        Write("raw/b.csv", "id,code\n5,y\n"),
+        Write("raw/c.csv", "id,code\n9,z\n"),
+        Run("COPY (FROM '@/raw/a.csv') TO '@/lake/' (#)"),
+        Gives("COPY INTO '@/lake' FROM '@/raw/b.csv'", "1"),
+        Gives("COPY INTO '@/lake' FROM '@/raw/c.csv'", "1"),
+        Stops(LOAD, "a.csv"),
+        Write("raw/d.csv", "id,code\n5,again\n"),
+        // The clock of a file system may be a few milliseconds behind.
+        Do(|dir| {
+            let file = fs::File::options().append(true).open(dir.join("raw/d.csv")).expect("opens");
+            file.set_modified(SystemTime::now()).expect("sets the time");
+        }),
+        Gives("COPY INTO '@/lake' FROM '@/raw' (ON_UNRECORDED 'record')", "1"),
+        Gives(ROWS, "1 x, 5 again, 5 y, 9 z"),
+    ];
+    check(&steps);
+}
+
+#[test]
 fn a_query_reads_one_source_and_perhaps_the_target() {
     check(&[
         FIRST,
@@ -289,7 +322,7 @@ fn errors_name_the_file() {
             FIRST,
             Run(LOAD),
             Write("raw/b.csv", "id\n2\n"),
-            Fails("COPY INTO '@/lake' FROM (SELECT id, code FROM '@/raw')", "b.csv"),
+            Fails("COPY INTO '@/lake' FROM (SELECT id, coed FROM '@/raw')", "b.csv"),
             Notes(LOAD, "b.csv has no column `code`"),
             Run(not_null),
             Write("raw/c.csv", "id,code\n,z\n"),

@@ -196,6 +196,16 @@ fn ambiguous_dates_are_not_rejected_one_by_one() {
 }
 
 #[test]
+fn another_order_of_dates_stops_if_the_first_was_assumed_for_some() {
+    let first = Write("raw/a.csv", "id,x\n1,02/13/2024\n");
+    let open = Write("raw/b.csv", "id,x\n2,02/03/2024\n");
+    let other = Write("raw/c.csv", "id,x\n3,13/03/2024\n");
+    let given = "COPY INTO '@/lake' FROM read_csv('@/raw', dateformat => '%d/%m/%Y')";
+    check(&[first, Run(LOAD), other, Gives(LOAD, "1")]);
+    check(&[first, Run(LOAD), open, Run(LOAD), other, Fails(LOAD, "day first"), Gives(given, "1")]);
+}
+
+#[test]
 fn a_period_is_null_unless_bad_rows_are_rejected() {
     check(&[
         Write("raw/a.csv", "id,x\n1,5\n"),

@@ -111,6 +111,7 @@ enum ScanReader {
     Rows {
         dataset: u64,
         on_error: OnError,
+        counts_rows: bool,
         /// `None` is the row number.
         columns: Vec<Option<ColumnDescriptor>>,
     },
@@ -125,6 +126,7 @@ enum ScanReader {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct ColumnDescriptor {
     source_name: Option<String>,
+    stored_names: Vec<String>,
     text_of: Option<String>,
     conversion: Conversion,
     file_readings: Vec<FileReading>,
@@ -143,6 +145,7 @@ impl ColumnDescriptor {
         let text = |text: &Option<Arc<str>>| text.as_deref().map(str::to_string);
         ColumnDescriptor {
             source_name: spec.source_name.clone(),
+            stored_names: spec.stored_names.clone(),
             text_of: spec.text_of.clone(),
             conversion: spec.conversion.clone(),
             file_readings: spec.file_readings.to_vec(),
@@ -161,6 +164,7 @@ impl ColumnDescriptor {
         let text = |text: &Option<String>| text.as_deref().map(Arc::from);
         ColumnSpec {
             source_name: self.source_name.clone(),
+            stored_names: self.stored_names.clone(),
             text_of: self.text_of.clone(),
             conversion: self.conversion.clone(),
             file_readings: self.file_readings.as_slice().into(),
@@ -209,8 +213,13 @@ pub(super) fn describe_scan(
             Wanted::Column(spec) => Some(ColumnDescriptor::from_spec(spec)),
             Wanted::RowNumber => None,
         });
-        let (dataset, on_error) = (rows.dataset(), rows.on_error());
-        (ScanReader::Rows { dataset, on_error, columns: columns.collect() }, rows.file_type())
+        let reader = ScanReader::Rows {
+            dataset: rows.dataset(),
+            on_error: rows.on_error(),
+            counts_rows: rows.counts_rows(),
+            columns: columns.collect(),
+        };
+        (reader, rows.file_type())
     } else if source.is::<ParquetSource>() {
         let first = config.file_groups.iter().flat_map(FileGroup::iter).next();
         let allows_custom_scan =

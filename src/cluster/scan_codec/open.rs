@@ -86,7 +86,7 @@ fn open_scan(
                 None => source,
             })
         }
-        ScanReader::Rows { dataset, on_error, columns } => {
+        ScanReader::Rows { dataset, on_error, counts_rows, columns } => {
             let fields = schema.file_schema().fields();
             let wanted = columns.iter().zip(fields).map(|(column, field)| match column {
                 Some(column) => Wanted::Column(column.to_spec(field)),
@@ -99,7 +99,9 @@ fn open_scan(
             let (wanted, label) = (wanted.collect(), label.unwrap_or(MIXED_LABEL));
             let notes = notes.clone();
             let source = RowSource::new(*dataset, schema.clone(), wanted, label, &options, notes);
-            Arc::new(source.with_predicate(described.predicate.clone()))
+            Arc::new(
+                source.with_row_counts(*counts_rows).with_predicate(described.predicate.clone()),
+            )
         }
     };
     let source = match config.file_source().projection() {

@@ -581,6 +581,15 @@ impl Error {
         self.0.place.as_ref()
     }
 
+    /// The name of the file that it points into.
+    #[doc(hidden)]
+    pub fn file(&self) -> Option<&str> {
+        match self.place()? {
+            Place::File { path, .. } => Some(path),
+            _ => None,
+        }
+    }
+
     /// Suggestions for what to type next.
     pub fn hints(&self) -> &[String] {
         &self.0.hints

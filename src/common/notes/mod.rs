@@ -9,6 +9,7 @@ mod difference;
 mod doubt;
 mod fatal;
 mod file_note;
+mod loads;
 mod relevance;
 mod similar;
 mod tally;
@@ -27,10 +28,12 @@ pub(crate) use self::doubt::WeakDoubtCheck;
 pub use self::doubt::{Dependent, Doubt, DoubtCheck, Doubted, DoubtfulRow, FoundDoubt};
 pub use self::fatal::NoteCheck;
 pub use self::file_note::{FileNote, Hint};
+use self::loads::SplitRows;
 use self::relevance::NoteList;
 pub use self::relevance::ScopedNote;
 pub use self::similar::RowsNote;
 use self::tally::{Tallies, Tally};
+use crate::loaded_file::LoadedFile;
 
 /// What a note is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -214,6 +217,8 @@ struct Shared {
     /// The kinds that are not fatal, for one dataset or for all.
     allowed: Mutex<BTreeSet<(NoteKind, Option<u64>)>>,
     outcome: Mutex<Option<String>>,
+    loaded_files: Mutex<Vec<LoadedFile>>,
+    split_rows: Mutex<SplitRows>,
     counts: Counts,
     notes: Mutex<NoteList>,
     tallies: Mutex<Tallies>,
@@ -239,6 +244,8 @@ pub enum Record {
     Tally(NoteKind, String, String, String),
     /// One of the scan counters.
     Read(Quantity),
+    /// A split that a load has read: its file, its position and its row count.
+    SplitRows(String, usize, u64),
 }
 
 /// A counter that scans update.
@@ -424,6 +431,9 @@ impl Notes {
                 tallies.add(&notes, kind, (&file, &event), count, order.clone(), || first.clone());
             }
         }
+        for (file, splits) in std::mem::take(&mut *part.shared.split_rows.lock()) {
+            self.shared.split_rows.lock().entry(file).or_default().extend(splits);
+        }
         self.absorb_counts(part);
     }
 
@@ -457,7 +467,11 @@ impl Notes {
         let read = Quantity::ALL.into_iter().map(|quantity| {
             (Record::Read(quantity), quantity.counter(self.counts()).load(Ordering::Relaxed))
         });
-        notes.chain(tallies).chain(read).filter(|(_, count)| *count > 0).collect()
+        let split_rows = self.shared.split_rows.lock();
+        let splits = split_rows.iter().flat_map(|(file, splits)| {
+            splits.iter().map(|(idx, rows)| (Record::SplitRows(file.clone(), *idx, *rows), 1))
+        });
+        notes.chain(tallies).chain(read).chain(splits).filter(|(_, count)| *count > 0).collect()
     }
 
     /// Adds a record from a part of the statement that ran in another process.
@@ -468,6 +482,7 @@ impl Notes {
                 self.tally_in_file(kind, &file, &event, count, || first)
             }
             Record::Read(quantity) => Counts::bump(quantity.counter(self.counts()), count),
+            Record::SplitRows(file, split, rows) => self.set_split_rows(&file, split, rows),
         }
     }
 

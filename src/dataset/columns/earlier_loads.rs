@@ -1,22 +1,30 @@
 //! How the source of COPY INTO is read, given what earlier loads have seen of its columns.
 
-use std::collections::HashMap;
+use std::cell::LazyCell;
+use std::collections::{HashMap, HashSet};
 
+use datafusion::arrow::datatypes::{DataType, Field};
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::sql_type::sql_type_name;
 use swath_common::units::quote_literal;
 use swath_common::values::parse::DateOrder;
+use swath_formats::FileLayout;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_formats::csv::reject::OnError;
 use swath_formats::text::type_inference::{Evidence, NotationConflict, SeenNotation};
-use swath_storage::load_record::{ColumnEntry, hash};
+use swath_storage::load_record::{ColumnEntry, SourceColumn, SourceColumns, ValueUses, hash};
 
 use crate::options::ReadOptions;
 use crate::partitions::hive_partitions::has_key;
 use crate::provider::table_schema;
 use crate::{Dataset, DatasetFile};
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct EarlierLoads {
+    /// The last columns of the source. If it is new, those of the other sources of the table, the
+    /// latest first, until the files are inspected.
+    sources: Vec<SourceColumns>,
+    source: u32,
     notations: HashMap<u32, SeenNotation>,
     on_error: OnError,
 }
@@ -32,13 +40,64 @@ fn hash_name(column: &str) -> u32 {
 }
 
 impl EarlierLoads {
+    /// `sources` are the columns in the record, and `source` identifies those of this load.
     /// `options` are those that the user wrote.
-    pub fn new(entries: &[ColumnEntry], options: &ReadOptions) -> Self {
+    pub fn new(
+        entries: &[ColumnEntry],
+        mut sources: Vec<SourceColumns>,
+        source: u32,
+        options: &ReadOptions,
+    ) -> Self {
         let mut notations: HashMap<u32, SeenNotation> = HashMap::new();
         for &ColumnEntry { name, flags, currency } in entries {
             notations.entry(name).or_default().merge(SeenNotation { flags, currency });
         }
-        EarlierLoads { notations, on_error: options.format.csv.on_error }
+        // The option `rename` may be newer than the record.
+        let inherited = options
+            .renames
+            .iter()
+            .filter_map(|(old, new)| Some((hash_name(new), *notations.get(&hash_name(old))?)));
+        for (name, notation) in Vec::from_iter(inherited) {
+            notations.entry(name).or_default().merge(notation);
+        }
+        sources.sort_by_key(|it| (it.source != source, std::cmp::Reverse(it.generation)));
+        for SourceColumns { columns, .. } in &mut sources {
+            let names: HashSet<String> = columns.iter().map(|it| it.name.to_lowercase()).collect();
+            for column in columns {
+                let new = options.renames.get(&column.name.to_lowercase());
+                if let Some(new) = new.filter(|new| !names.contains(&new.to_lowercase())) {
+                    column.name.clone_from(new);
+                }
+            }
+        }
+        EarlierLoads { sources, source, notations, on_error: options.format.csv.on_error }
+    }
+
+    /// Keeps the columns of the source that these files continue. Files in a new directory, such as
+    /// that of a day, continue a source if they have only gained columns, or only lost some.
+    pub(crate) fn for_files(&self, files: &[(&str, &FileLayout)], keys: &[Field]) -> Self {
+        let list_names = || {
+            let layouts = files.chunk_by(|one, other| std::ptr::eq(one.1, other.1));
+            let columns = layouts.flat_map(|run| &run[0].1.columns).map(|column| &column.name);
+            columns.chain(keys.iter().map(Field::name)).map(|name| name.to_lowercase()).collect()
+        };
+        let names: LazyCell<HashSet<String>, _> = LazyCell::new(list_names);
+        let is_continued = |known: &&SourceColumns| {
+            let shared = known.columns.iter().filter(|it| names.contains(&it.name.to_lowercase()));
+            known.source == self.source || shared.count() == names.len().min(known.columns.len())
+        };
+        let sources = Vec::from_iter(self.sources.iter().find(is_continued).cloned());
+        EarlierLoads { sources, notations: self.notations.clone(), ..*self }
+    }
+
+    /// The columns that the source has had.
+    pub(crate) fn columns(&self) -> &[SourceColumn] {
+        self.sources.first().map_or(&[], |source| &source.columns)
+    }
+
+    pub(crate) fn column(&self, name: &str) -> Option<&SourceColumn> {
+        let lower = name.to_lowercase();
+        self.columns().iter().find(|column| column.name.to_lowercase() == lower)
     }
 
     fn notation(&self, column: &str) -> SeenNotation {
@@ -51,11 +110,11 @@ impl EarlierLoads {
     }
 
     /// Whether a load has shown that the periods of the column are decimal points.
-    pub(crate) fn has_decimal_points(&self, column: &str) -> bool {
-        self.notation(column).shows_decimal_point()
+    pub(crate) fn has_decimal_points(&self, column: &str, new: &Evidence) -> bool {
+        self.notation(column).shows_decimal_point(new)
     }
 
-    /// Adapts a column whose type is given.
+    /// Gives a column the notation of earlier loads, where its own values leave that open.
     ///
     /// # Errors
     /// When its values might be misread, or the loaded ones might have been.
@@ -74,6 +133,38 @@ impl EarlierLoads {
                 .hint("specify it: FROM read_csv(..., dateformat => '%d/%m/%Y')"));
         }
         Ok(())
+    }
+
+    /// The columns of the source after a load of a dataset, whose query has these `uses` of each
+    /// column.
+    pub fn new_columns(&self, dataset: &Dataset, uses: &[ValueUses]) -> Vec<SourceColumn> {
+        let mut columns = self.columns().to_vec();
+        let count = dataset.columns.len() + dataset.partitions.fields.len();
+        for (idx, field) in dataset.schema.fields().iter().enumerate().take(count) {
+            let spec = dataset.columns.get(idx);
+            let seen_type = spec.and_then(|spec| spec.seen_type.as_ref());
+            let mut new = SourceColumn {
+                name: field.name().clone(),
+                data_type: seen_type.unwrap_or(field.data_type()).clone(),
+                is_converted: dataset.is_converted(idx),
+                uses: uses.get(idx).copied().unwrap_or_default(),
+            };
+            let lower = new.name.to_lowercase();
+            let Some(old) = columns.iter_mut().find(|it| it.name.to_lowercase() == lower) else {
+                columns.push(new);
+                continue;
+            };
+            let options = &dataset.options;
+            let is_given =
+                options.types.contains_key(&lower) && !options.types_from_use.contains(&lower);
+            // With another type, the user has accepted that later rows differ from earlier ones.
+            if !is_given || old.data_type == new.data_type {
+                new.uses = new.uses.union(old.uses);
+            }
+            new.is_converted |= old.is_converted && !new.data_type.is_string();
+            *old = SourceColumn { name: old.name.clone(), ..new };
+        }
+        columns
     }
 
     /// The entries that a load of a dataset adds to the record.
@@ -131,6 +222,16 @@ impl Dataset {
     }
 }
 
+/// The hint that gives a column a wider type, although earlier loads depend on the one that it has.
+pub fn suggest_source_type(column: &str, kept: &DataType, wider: &DataType) -> String {
+    let [kept, wider] = [kept, wider].map(sql_type_name);
+    format!(
+        "earlier loads have used `{column}` as {kept}; if their rows are right and it is {wider} from now on, load once with types => {{{}: {}}} in the read function",
+        quote_literal(column),
+        quote_literal(&wider)
+    )
+}
+
 fn conflict_error(column: &str, conflict: &NotationConflict) -> Error {
     const COMMA: &str = "FROM read_csv(..., decimal => ',', thousands => '.')";
     const POINT: &str = "FROM read_csv(..., thousands => ',')";
@@ -150,6 +251,11 @@ fn conflict_error(column: &str, conflict: &NotationConflict) -> Error {
         ))
         .hint(format!("if 1.500 is one thousand five hundred: {COMMA}"))
         .hint(format!("if it is one and a half: {POINT}")),
+        NotationConflict::OtherOrder(order) => Error::data(format!(
+            "the dates of `{column}` have the {} first, but earlier loads assumed another order",
+            order.first().unwrap_or_default()
+        ))
+        .hint("check the loaded dates, and then specify the order: FROM read_csv(..., dateformat => ...)"),
         NotationConflict::OtherCurrency(unit) => Error::data(format!(
             "`{column}` has amounts in {unit}, but earlier loads had another currency"
         ))

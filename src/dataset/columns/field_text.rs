@@ -161,7 +161,8 @@ impl Dataset {
         }
     }
 
-    fn has_text(&self, column: usize) -> bool {
+    /// Whether string operations read a column or a key as it is written.
+    pub fn has_text(&self, column: usize) -> bool {
         let is_typed_by_use = |spec: &ColumnSpec| {
             has_notation(spec) && self.options.types_from_use.contains(&spec.name.to_lowercase())
         };
@@ -208,9 +209,8 @@ impl Dataset {
             };
             dataset.columns.push(ColumnSpec {
                 text_of: Some(spec.name.clone()),
-                source_name: spec.source_name.clone(),
                 null_words: self.options.format.csv.null_words.clone().map(Into::into),
-                ..ColumnSpec::new(name, DataType::Utf8View)
+                ..ColumnSpec::new(name, DataType::Utf8View).found_like(spec)
             });
         }
         for (idx, file) in dataset.files.iter_mut().enumerate() {

@@ -6,5 +6,6 @@ pub(crate) mod encoded_fields;
 pub mod field_text;
 pub mod logical_types;
 pub(crate) mod null_columns;
+pub(crate) mod renames;
 pub mod stray_value;
 pub mod string_order;

@@ -68,8 +68,7 @@ impl Dataset {
         data_type: &DataType,
         is_wanted: &dyn Fn(&str) -> bool,
     ) -> Option<StrayValue> {
-        let mut strict = ColumnSpec::new(&column.name, data_type.clone());
-        strict.source_name.clone_from(&column.source_name);
+        let mut strict = ColumnSpec::new(&column.name, data_type.clone()).found_like(column);
         strict.null_words = Some([].into());
         if data_type.is_string() {
             strict.conversion.logical_type = Some(Box::new(LogicalType::Enum(Vec::new())));
@@ -147,8 +146,7 @@ impl Dataset {
 /// How to read a column so that its stray values are mismatches.
 fn majority_of(column: &ColumnSpec) -> Option<ColumnSpec> {
     let majority = column.majority.as_deref()?.clone();
-    let (name, source_name) = (column.name.clone(), column.source_name.clone());
-    Some(ColumnSpec { name, source_name, guessed: true, ..majority })
+    Some(ColumnSpec { name: column.name.clone(), guessed: true, ..majority }.found_like(column))
 }
 
 fn read_request(column: &ColumnSpec, rejects: Arc<Rejects>) -> Arc<ReadRequest> {

@@ -15,6 +15,7 @@ pub(crate) mod sample;
 pub(crate) mod siblings;
 pub(crate) mod unlisted;
 
+use std::collections::HashSet;
 use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
@@ -39,6 +40,7 @@ use self::unlisted::add_placeholders;
 use super::cache::layout_cache::Layouts;
 use super::cache::metadata_cache::{Entry, digest_reading};
 use super::columns::null_columns::untype_null_columns;
+use super::columns::renames::RenamedLayouts;
 use super::options::ReadOptions;
 use super::partitions::hive_partitions::{KeyTyping, Partitions};
 use super::partitions::stored_keys::take_stored_keys;
@@ -98,7 +100,15 @@ impl Dataset {
                 Error::data("no files to read").with_code(ErrorCode::UndefinedFile)
             }));
         }
+        let renamed = RenamedLayouts::new(&readable, options)?;
+        let readable = renamed.apply(&readable);
+        if seen.iter().all(|is_seen| *is_seen) {
+            renamed.report_unused(options, notes);
+        }
         let mut options = options.clone();
+        if let Some(earlier) = &mut options.earlier_loads {
+            *earlier = Arc::new(earlier.for_files(&readable, &partitions.fields));
+        }
         options.name_types(&readable[0].1.columns)?;
         options.report_ignored(&readable.iter().map(|(_, layout)| layout.format).collect(), notes);
         report_file_notes(&readable, files.len(), notes);
@@ -106,7 +116,9 @@ impl Dataset {
         let was_varchar = |key: &str| {
             let sampled = layouts.iter().enumerate().filter(|(idx, _)| sample.contains(*idx));
             let mut sampled = sampled.filter_map(|(_, layout)| layout.as_ref().ok()).peekable();
+            let earlier = options.earlier_loads.as_ref().and_then(|it| it.column(key));
             sampled.peek().is_some() && sampled.all(|layout| records_varchar_key(layout, key))
+                || earlier.is_some_and(|it| it.data_type.is_string() && it.uses.is_operand)
         };
         let zone = request.zone.as_ref();
         let typing = KeyTyping { options: &options, zone, was_varchar: &was_varchar };
@@ -121,6 +133,11 @@ impl Dataset {
         let mut columns = merge_columns(&readable, &mismatches, &partitions, &options, request)?;
         if columns.is_empty() {
             return Err(no_columns_error(&readable).at(Place::file(names[0])));
+        }
+        renamed.add_stored_names(&mut columns);
+        for column in columns.iter().filter(|column| column.refused_type.is_some()) {
+            options.types.insert(column.name.to_lowercase(), column.data_type.clone());
+            options.types_from_use.insert(column.name.to_lowercase());
         }
         let Comparison { groups, fingerprints } = if sample.compares_files {
             let compared = choose_compared(files, &layouts, &partitions, request);
@@ -239,10 +256,23 @@ fn merge_columns(
         request.selection,
         request.notes,
     )?;
+    if options.earlier_loads.is_some() && !columns.is_empty() {
+        let keys = partitions.fields.iter().map(Field::name);
+        let present = columns.iter().map(|column| &column.name).chain(keys);
+        let present: HashSet<String> = present.map(|name| name.to_lowercase()).collect();
+        columns.extend(schema_merge::find_absent_columns(
+            readable[0].0,
+            |name| present.contains(name),
+            options,
+            request.mentioned,
+            request.notes,
+        )?);
+    }
     for column in &mut columns {
         // SQL's TIME has nanoseconds, and DataFusion cannot compare times of different units.
         column.data_type = map_scalar_types(&column.data_type, &|scalar| match scalar {
             DataType::Time32(_) | DataType::Time64(_) => DataType::Time64(TimeUnit::Nanosecond),
+            DataType::Null if column.guessed => DataType::Utf8View,
             other => other.clone(),
         });
         column.data_type = in_time_zone(&column.data_type, request.zone.as_deref().unwrap_or(UTC));

@@ -45,6 +45,7 @@ pub(crate) fn inspect_files(
     if sample.allows_provisional
         && request.hints.limit.is_none()
         && !request.options.first_schema
+        && request.options.renames.is_empty()
         && !request.options.describes_files
         && seen.iter().all(|is_seen| *is_seen)
         && !files.is_empty()

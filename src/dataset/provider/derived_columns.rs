@@ -1,5 +1,5 @@
 //! Parquet scans with columns that the files do not store under their name in the table: pandas
-//! range indexes, and columns whose names differ only by case.
+//! range indexes, renamed columns, and columns whose names differ only by case.
 //!
 //! The scan reads what is stored, and a projection derives the columns from it. Such a scan has no
 //! table statistics and bypasses the column cache; DataFusion still prunes its row groups.
@@ -32,7 +32,7 @@ impl DatasetTable {
     /// Whether one of the table's columns `projection` must be derived for these files.
     pub(super) fn has_derived_columns(&self, files: &[&DatasetFile], projection: &[usize]) -> bool {
         let mut columns = projection.iter().filter_map(|idx| self.dataset.columns.get(*idx));
-        columns.any(|column| column.source_name.is_some())
+        columns.any(|column| !column.is_found_by_name())
             || !self.range_indexes(files, projection).is_empty()
     }
 
@@ -53,10 +53,9 @@ impl DatasetTable {
         let mut constants = self.file_constants();
         constants
             .extend(hidden.iter().map(|name| Arc::new(Field::new(name, DataType::Int64, true))));
-        let stored = columns
-            .iter()
-            .zip(file_fields(columns))
-            .map(|(column, field)| field.with_name(stored_name(column)));
+        let stored = columns.iter().zip(file_fields(columns)).flat_map(|(column, field)| {
+            stored_names(column).into_iter().map(move |name| field.clone().with_name(name))
+        });
         let schema = TableSchema::builder(Arc::new(Schema::new(stored.collect::<Vec<_>>())))
             .with_table_partition_cols(constants)
             .with_virtual_columns(vec![row_number_field(row_number)])
@@ -73,9 +72,10 @@ impl DatasetTable {
         let groups =
             distribute_files(planned.collect::<Result<Vec<PartitionedFile>>>()?, task_count);
 
-        let name_of =
-            |idx: usize| columns.get(idx).map_or(table.field(idx).name().as_str(), stored_name);
-        let mut read: Vec<&str> = projection.iter().map(|idx| name_of(*idx)).collect();
+        let names_of = |idx: usize| {
+            columns.get(idx).map_or_else(|| vec![table.field(idx).name().as_str()], stored_names)
+        };
+        let mut read: Vec<&str> = projection.iter().flat_map(|idx| names_of(*idx)).collect();
         read.extend(hidden.iter().map(String::as_str));
         if !indexes.is_empty() && !read.contains(&row_number) {
             read.push(row_number);
@@ -84,7 +84,7 @@ impl DatasetTable {
         let scan = canonicalize_nan(file_scan(source, groups, &read, limit, None)?)?;
         let input = scan.schema();
         let derived = projection.iter().map(|idx| {
-            let stored = col(name_of(*idx), &input)?;
+            let stored = first_present(&names_of(*idx), &input)?;
             let expr = match indexes.contains(idx) {
                 true => range_or(stored, *idx, row_number, &input)?,
                 false => stored,
@@ -108,8 +108,25 @@ impl DatasetTable {
     }
 }
 
-fn stored_name(column: &ColumnSpec) -> &str {
-    column.source_name.as_deref().filter(|_| column.text_of.is_none()).unwrap_or(&column.name)
+/// The names of a column in the files, of which each file has at most one.
+fn stored_names(column: &ColumnSpec) -> Vec<&str> {
+    if column.text_of.is_some() {
+        vec![&column.name]
+    } else if column.stored_names.is_empty() {
+        vec![column.source_name.as_ref().unwrap_or(&column.name)]
+    } else {
+        column.stored_names.iter().map(String::as_str).collect()
+    }
+}
+
+/// `coalesce(a, b, ...)`
+fn first_present(names: &[&str], input: &Schema) -> Result<Arc<dyn PhysicalExpr>> {
+    let first = col(names[0], input)?;
+    if names.len() == 1 {
+        return Ok(first);
+    }
+    let others = first_present(&names[1..], input)?;
+    case(None, vec![(is_null(Arc::clone(&first))?, others)], Some(first))
 }
 
 fn any_range_index(file: &DatasetFile) -> Option<&RangeIndex> {
@@ -119,7 +136,8 @@ fn any_range_index(file: &DatasetFile) -> Option<&RangeIndex> {
 /// The range that a column is stored as in a file.
 fn range_index<'a>(file: &'a DatasetFile, column: &ColumnSpec) -> Option<&'a RangeIndex> {
     let layout = file.layout.as_ref().ok()?;
-    let name = &layout.columns[layout.position_of(stored_name(column))?].name;
+    let position = stored_names(column).into_iter().find_map(|name| layout.position_of(name))?;
+    let name = &layout.columns[position].name;
     any_range_index(file).filter(|index| index.name == *name)
 }
 

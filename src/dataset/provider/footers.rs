@@ -65,6 +65,17 @@ impl Dataset {
         Ok(counts.into_iter().fold(0, u64::saturating_add))
     }
 
+    /// The name and the row count of each Parquet file that `is_wanted`.
+    ///
+    /// # Errors
+    /// When a footer cannot be read.
+    pub fn parquet_row_counts(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<(&str, u64)>> {
+        let files = self.files.iter().filter(|it| it.is_parquet() && is_wanted(&it.source.name));
+        let files = Vec::from_iter(files);
+        let counts = self.read_each(&files, DatasetFile::parquet_row_count)?;
+        Ok(files.iter().map(|file| file.source.name.as_str()).zip(counts).collect())
+    }
+
     /// Reads something of each of some files, in parallel.
     pub(crate) fn read_each<T: Send>(
         &self,

@@ -261,6 +261,7 @@ impl DatasetTable {
         RowSource::new(id, schema, wanted, label, &self.dataset.options.format.csv, notes)
             .with_column_cache(self.dataset.column_cache.clone())
             .with_scope(self.dataset.sqlite.clone())
+            .with_row_counts(self.dataset.options.earlier_loads.is_some())
     }
 
     fn plan_of(&self, file: &DatasetFile) -> Result<FilePlan> {

@@ -129,7 +129,7 @@ impl DatasetTable {
     fn stored_columns(&self, projection: &[usize], pruner: Option<&FilePruner>) -> Vec<usize> {
         let columns = &self.dataset.columns;
         // Whether a name matches in another case depends on the other names of the table.
-        if columns.iter().any(|column| column.source_name.is_some()) {
+        if columns.iter().any(|column| !column.is_found_by_name()) {
             return (0..columns.len()).collect();
         }
         let filtered = pruner.into_iter().flat_map(FilePruner::columns);

@@ -48,10 +48,7 @@ impl DatasetTable {
         let named = stored.iter().copied().filter(is_named).take(count_max);
         let all =
             BTreeSet::from_iter(named.chain(pruner.into_iter().flat_map(FilePruner::columns)));
-        all.range(..columns.len())
-            .copied()
-            .filter(|it| columns[*it].source_name.is_none())
-            .collect()
+        all.range(..columns.len()).copied().filter(|it| columns[*it].is_found_by_name()).collect()
     }
 
     pub(super) fn fields_at(&self, columns: &[usize]) -> Vec<FieldRef> {

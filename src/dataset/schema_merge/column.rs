@@ -15,12 +15,14 @@ use swath_formats::csv::dialect::CsvOptions;
 use swath_formats::csv::reject::OnError;
 use swath_formats::file_notation::FileReading;
 use swath_formats::text::type_inference::{Decision, Evidence, Ordering, Remedy, StringOrder};
+use swath_storage::load_record::SourceColumn;
 
 use super::column_notes::ColumnNotes;
 use super::conflict::{choose_type, holds};
 use super::notations::{self, Group, Notations};
 use super::widen::{Loss, find_loss};
 use super::{TypeMismatches, format_widening_note, widen};
+use crate::columns::earlier_loads::EarlierLoads;
 use crate::options::ReadOptions;
 
 /// The type information about one column, collected from all files.
@@ -29,7 +31,7 @@ pub(super) struct Column {
     pub(super) evidence: Evidence,
     pub(super) notations: Notations,
     /// The common type of the declared types, or the chosen type if there is a conflict.
-    typed: Option<DataType>,
+    pub(super) typed: Option<DataType>,
     /// A type that does not go with the chosen one, with its first file.
     conflict: Option<(DataType, String)>,
     /// Each type that a file declares, with the first such file.
@@ -159,7 +161,12 @@ impl Column {
                 match candidates.and_then(|all| substitute(&self.evidence.decide().data_type, all))
                 {
                     Some(data_type) => self.spec_for_type(&data_type, csv, notes),
-                    None => self.infer_spec(csv, notes),
+                    None => match self.find_earlier(options) {
+                        Some((loads, earlier)) => {
+                            self.follow_earlier(loads, earlier, csv, notes)?
+                        }
+                        None => self.infer_spec(csv, notes),
+                    },
                 }
             }
         };
@@ -173,6 +180,7 @@ impl Column {
             spec.is_typed_by_use && self.evidence.is_empty() && self.typed.is_none();
         if options.earlier_loads.is_some() {
             spec.seen_notation = self.evidence.seen_notation(&spec);
+            spec.seen_type = Some(self.find_seen_type(&spec, options));
         }
         self.notes(notes).report_truncation(&spec);
         if !self.has_known_fractions(&spec, options)
@@ -188,12 +196,44 @@ impl Column {
         Ok(spec)
     }
 
+    /// What earlier loads know of the column, if it had values in them.
+    fn find_earlier<'a>(
+        &self,
+        options: &'a ReadOptions,
+    ) -> Option<(&'a EarlierLoads, &'a SourceColumn)> {
+        if options.format.csv.all_varchar {
+            return None;
+        }
+        let loads = options.earlier_loads.as_deref()?;
+        Some((loads, loads.column(&self.name).filter(|it| !it.data_type.is_null())?))
+    }
+
+    /// The type that a listing of the files of all loads would show. Where that is VARCHAR, but the
+    /// statement needs the values, it is their type.
+    fn find_seen_type(&self, spec: &ColumnSpec, options: &ReadOptions) -> DataType {
+        let earlier = self.find_earlier(options).map(|(_, earlier)| earlier);
+        if spec.has_no_values {
+            return earlier.map_or(DataType::Null, |it| it.data_type.clone());
+        }
+        if !spec.is_typed_by_use || self.typed.is_some() {
+            return spec.data_type.clone();
+        }
+        let listed = match earlier {
+            Some(earlier) => self.find_types(earlier).0,
+            None => self.evidence.decide().data_type,
+        };
+        if listed.is_string() { spec.data_type.clone() } else { listed }
+    }
+
     /// Whether the user has declared a type with fractions, or an earlier load has shown some.
     fn has_known_fractions(&self, spec: &ColumnSpec, options: &ReadOptions) -> bool {
         let is_declared =
             options.types.contains_key(&self.name.to_lowercase()) && !spec.is_typed_by_use;
         is_declared && !spec.data_type.is_integer()
-            || options.earlier_loads.as_ref().is_some_and(|it| it.has_decimal_points(&self.name))
+            || options
+                .earlier_loads
+                .as_ref()
+                .is_some_and(|it| it.has_decimal_points(&self.name, &self.evidence))
     }
 
     /// Reads each group of files in its own notation. `None` if they have no type in common.
@@ -244,6 +284,15 @@ impl Column {
             merged.is_converted |= spec.is_converted;
             merged.seen_notation.merge(spec.seen_notation);
         }
+        if self.find_earlier(options).is_some() && !options.types.contains_key(&lower) {
+            // Each group has followed the earlier loads.
+            let types = specs.iter().map(|(_, spec)| &spec.data_type);
+            let widest = types.fold(DataType::Null, |all, next| widen(&all, next).unwrap_or(all));
+            merged.data_type = widest;
+            merged.refused_type = specs.iter().find_map(|(_, spec)| spec.refused_type.clone());
+            merged.guessed &= merged.refused_type.is_none();
+        }
+        merged.seen_type = merged.seen_type.map(|_| merged.data_type.clone());
         Ok(Some(merged))
     }
 
@@ -272,7 +321,7 @@ impl Column {
         }
     }
 
-    fn spec_from(&self, decision: &Decision, csv: &CsvOptions) -> ColumnSpec {
+    pub(super) fn spec_from(&self, decision: &Decision, csv: &CsvOptions) -> ColumnSpec {
         let null_words = csv.null_words.clone().map(Into::into);
         ColumnSpec { null_words, ..decision.column_spec(&self.name, &csv.notation) }
     }
@@ -282,7 +331,12 @@ impl Column {
     }
 
     /// The user gives the type, and the values show how it is written.
-    fn spec_for_type(&self, data_type: &DataType, csv: &CsvOptions, notes: &Notes) -> ColumnSpec {
+    pub(super) fn spec_for_type(
+        &self,
+        data_type: &DataType,
+        csv: &CsvOptions,
+        notes: &Notes,
+    ) -> ColumnSpec {
         let mut decision = self.evidence.decide_for_type(data_type);
         // A format of dates alone says nothing about timestamps.
         let lacks_format =
@@ -324,7 +378,7 @@ impl Column {
         }
     }
 
-    fn infer_spec(&mut self, csv: &CsvOptions, notes: &Notes) -> ColumnSpec {
+    pub(super) fn infer_spec(&mut self, csv: &CsvOptions, notes: &Notes) -> ColumnSpec {
         let decision = self.evidence.decide();
         let data_type = self.combined(&decision);
         let is_string = data_type == DataType::Utf8View;
@@ -446,7 +500,7 @@ impl Column {
         chosen.is_floating() && with_fraction.decide().data_type == *chosen
     }
 
-    fn find_drift(&self, chosen: &DataType) -> Drift {
+    pub(super) fn find_drift(&self, chosen: &DataType) -> Drift {
         if self.conflict.is_some() {
             Drift::Conflict
         } else if self.find_losses(chosen).contains(&Loss::LargeIntegers) {

@@ -14,6 +14,7 @@ mod column;
 mod column_notes;
 pub mod compared;
 pub(crate) mod conflict;
+mod earlier;
 mod missing;
 mod names;
 mod nested_json;
@@ -22,16 +23,16 @@ mod null_words;
 mod unrelated;
 pub(crate) mod widen;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use datafusion::arrow::datatypes::{DataType, Field};
 use swath_common::error::{Error, Place, Result};
-use swath_common::notes::{NoteKind, Notes};
+use swath_common::notes::{FileNote, NoteKind, Notes};
 use swath_common::units::format_first;
 use swath_common::values::parse::DateOrder;
 use swath_formats::csv::decode::ColumnSpec;
-use swath_formats::json::Shape;
 use swath_formats::{FileLayout, Found};
+use swath_storage::load_record::SourceColumn;
 
 use self::column::Column;
 use self::missing::{report_missing, report_unrelated};
@@ -76,7 +77,10 @@ pub(crate) fn merge_schemas(
     let mut shapes = Vec::with_capacity(matched.len());
     for matched in &matched {
         let shape = nested_json::merged_shape(matched, files, options, &mut type_mismatches);
-        let shape_type = shape.as_ref().map(Shape::data_type);
+        // A part without values in one load may have had some in another.
+        let unknown =
+            if options.earlier_loads.is_some() { DataType::Null } else { DataType::Utf8View };
+        let shape_type = shape.as_ref().map(|shape| shape.data_type_with(&unknown));
         let mut column = merge_column(matched, files, shape_type.as_ref());
         if let Some(compared) = &options.compared_files
             && shape_type.is_none()
@@ -135,6 +139,32 @@ pub(crate) fn merge_schemas(
         notes.add(NoteKind::DateOrder, format!("no column matches the date format {format}"));
     }
     Ok(specs)
+}
+
+/// The columns of earlier loads that the statement names and none of the new files has.
+pub(crate) fn find_absent_columns(
+    file: &str,
+    is_present: impl Fn(&str) -> bool,
+    options: &ReadOptions,
+    mentioned: &HashSet<String>,
+    notes: &Notes,
+) -> Result<Vec<ColumnSpec>> {
+    let mut absent = Vec::new();
+    for SourceColumn { name, .. } in options.earlier_loads.iter().flat_map(|it| it.columns()) {
+        let lower = name.to_lowercase();
+        if !is_present(&lower) && (mentioned.contains(&lower) || options.types.contains_key(&lower))
+        {
+            absent.push(Column::new(name.clone()).decide(
+                options,
+                &TypeMismatches::new(),
+                notes,
+            )?);
+            let message = format!("{file} has no column `{name}`, so it is NULL");
+            let note = FileNote::new(NoteKind::MissingColumn, message);
+            notes.add_file_note(&note.about([name.as_str()]));
+        }
+    }
+    Ok(absent)
 }
 
 /// The first file of each layout, and the number of files that have it.

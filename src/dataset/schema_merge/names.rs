@@ -168,6 +168,10 @@ fn report_spellings(name: &str, sources: &[Source], files: &Files<'_>, notes: &N
     let Some(pair) = sources.windows(2).find(|pair| pair[0].file == pair[1].file) else { return };
     let (file, [one, other]) =
         (files[pair[0].file].0, [0, 1].map(|idx| &pair[idx].column(files).name));
+    // The option `rename` has given them one name.
+    if one == other {
+        return;
+    }
     let message =
         format!("keys `{one}` and `{other}` differ only by case; read them as one column");
     notes.add_file_note(&FileNote::new(NoteKind::Renamed, message).named(file).about([name]));

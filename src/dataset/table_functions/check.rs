@@ -30,6 +30,18 @@ const BATCH_ROWS: usize = 8192;
 /// The dataset must have been opened with `on_error => 'reject'`.
 pub fn pass(dataset: &Dataset, thread_count: usize) -> Vec<Reject> {
     let rejects = Arc::new(Rejects::listed());
+    for (file, error) in read_all(dataset, &rejects, thread_count) {
+        rejects.push(Reject::from_error(file, &error));
+    }
+    rejects.sorted()
+}
+
+/// Reads all files, and returns the name and the error of each that cannot be read to its end.
+pub fn read_all<'a>(
+    dataset: &'a Dataset,
+    rejects: &Arc<Rejects>,
+    thread_count: usize,
+) -> Vec<(&'a str, Error)> {
     let request = ReadRequest {
         dataset: dataset.id,
         schema: Arc::new(Schema::new(provider::file_fields(&dataset.columns))),
@@ -37,19 +49,17 @@ pub fn pass(dataset: &Dataset, thread_count: usize) -> Vec<Reject> {
         batch_rows: BATCH_ROWS,
         predicate: None,
         checked: Vec::new(),
-        rejects: Arc::clone(&rejects),
+        rejects: Arc::clone(rejects),
         notes: dataset.notes.clone(),
     };
-    crate::in_parallel(dataset.files.len(), thread_count, |idx| {
+    let errors = crate::in_parallel(dataset.files.len(), thread_count, |idx| {
         let file = &dataset.files[idx];
         let notes = dataset.notes.for_file(&file.source.name);
         let request = Arc::new(ReadRequest { notes, ..request.clone() });
         let conflict = dataset.check_file_types(file).err();
-        if let Some(error) = conflict.or_else(|| read_through(file, &request)) {
-            rejects.push(Reject::from_error(&file.source.name, &error));
-        }
+        Some((file.source.name.as_str(), conflict.or_else(|| read_through(file, &request))?))
     });
-    rejects.sorted()
+    errors.into_iter().flatten().flatten().collect()
 }
 
 /// Reads one file to its end, and returns the error that stopped it, if any.
@@ -81,6 +91,7 @@ pub fn rejects_table(rejects: &[Reject]) -> Result<RecordBatch, ArrowError> {
         ("expected", strings(rejects, |reject| reject.expected.clone()), true),
         ("text", strings(rejects, |reject| reject.text.clone()), true),
         ("reason", strings(rejects, |reject| Some(reject.reason.clone())), true),
+        ("row_text", strings(rejects, |reject| reject.row.clone()), true),
     ])
 }
 

@@ -48,9 +48,8 @@ impl SessionCatalog {
 }
 
 pub(crate) fn is_built_in(name: &str) -> bool {
-    registry::is_built_in(name) && !registry::has_property(name, registry::Property::Replaceable)
-        || TABLE_FUNCTIONS.contains(&name)
-        || takes_locations(name)
+    (registry::is_built_in(name) || TABLE_FUNCTIONS.contains(&name) || takes_locations(name))
+        && !registry::has_property(name, registry::Property::Replaceable)
 }
 
 /// Adds to an error about an unknown table or function the name or the syntax that was probably

@@ -17,6 +17,9 @@ pub(crate) trait PlannedLoad: Send + Sync {
 
     /// The statement that gives a column of the target the type that a value needs.
     fn suggest_widening(&self, error: &Error) -> Option<String>;
+
+    /// Adds the ways to go on after an error in one of the new files.
+    fn add_hints(&self, error: Error) -> Error;
 }
 
 #[derive(Clone, Default)]

@@ -11,6 +11,7 @@
 //! `rebind` is the entry point. It repeats these steps if they need more files or other types.
 
 pub(super) mod assignment;
+pub(super) mod bad_files;
 pub(super) mod bound_inputs;
 mod change;
 pub(super) mod column_use;
@@ -24,6 +25,7 @@ mod dynamic_pruning;
 pub(super) mod expected_schema;
 mod information_schema;
 pub(crate) mod lineage;
+pub(crate) mod load_records;
 mod location_values;
 pub(super) mod logical;
 pub(super) mod materialized_view;
@@ -43,6 +45,7 @@ mod session_functions;
 pub(crate) mod single_task;
 pub(super) mod statement;
 mod unseen_columns;
+pub(super) mod value_uses;
 
 use std::sync::Arc;
 
@@ -60,6 +63,7 @@ use swath_sql::params::Params;
 use swath_sql::parser::written_headers;
 use swath_sql::statement::Statement as SqlStatement;
 
+use self::bad_files::BadFiles;
 use self::bound_inputs::BoundInputs;
 use self::column_use::{Inputs, TypeOverrides};
 use self::destination::Destination;
@@ -178,6 +182,7 @@ pub(super) struct Planner<'a> {
     pub(super) changed_table: Option<String>,
     /// An ALTER TABLE that must run before the statement starts again.
     pub(super) required_alteration: Option<SqlStatement>,
+    pub(super) bad_files: BadFiles,
 }
 
 impl<'a> Planner<'a> {
@@ -203,6 +208,7 @@ impl<'a> Planner<'a> {
             inputs: BoundInputs::default(),
             changed_table: None,
             required_alteration: None,
+            bad_files: BadFiles::default(),
         }
     }
 

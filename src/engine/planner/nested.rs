@@ -58,6 +58,11 @@ pub(crate) trait StartNested: Send + Sync {
 }
 
 impl Planner<'_> {
+    /// Parses statements that are to be nested.
+    pub(crate) fn parse(&self, sql: &str) -> Result<Vec<Statement>> {
+        self.runner.parse(sql)
+    }
+
     /// Starts a nested statement.
     pub(super) async fn start_nested(
         &self,

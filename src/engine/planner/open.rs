@@ -129,6 +129,12 @@ impl<'a> Planner<'a> {
             columns.map(|column| (column.to_lowercase(), column)).collect();
         let mut mentioned = identifiers::mentioned(statement);
         mentioned.extend(join_keys.using_columns);
+        if self.destination.as_load().is_some() {
+            // A column that the new files lack exists if the statement names it in any way.
+            mentioned.extend(identifiers::mentioned_parts(statement));
+            let in_wildcards = identifiers::mentioned_in_wildcards(statement).into_iter();
+            mentioned.extend(in_wildcards.filter(|it| it != FILENAME && it != FILE_ROW_NUMBER));
+        }
         let mut sources = self.inputs.sources.clone();
         let checkpoint = self.executor.notes.checkpoint();
         loop {
@@ -168,6 +174,10 @@ impl<'a> Planner<'a> {
                 Purpose::Answer => self.open_nested_statement(&source, request).await?,
                 Purpose::MaterializedView => self.open_view(&source, &spelling).await?,
                 Purpose::Postgres => self.open_postgres(&source).await?,
+                Purpose::Loads => {
+                    let provider = self.list_loads(&source.locations).await?;
+                    OpenTable { name: source.table.clone(), provider, hidden: Vec::new() }
+                }
                 Purpose::Read => {
                     self.open_source(mentioned, &source, &spelling, scan_hints).await?
                 }

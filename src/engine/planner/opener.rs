@@ -61,11 +61,21 @@ struct ObservedMismatch {
     column: String,
     text: String,
     file: Option<SourceFile>,
+    /// The name of that file, as the error had it.
+    name: Option<String>,
     /// Set for a named pipe, which has other values in the next statement.
     streams: Option<Weak<OpenStreams>>,
 }
 
 impl ObservedMismatch {
+    /// Whether its file is among those that are read of the location.
+    fn is_in(&self, source: &Source) -> bool {
+        match (&source.options.subset, &self.name) {
+            (Some(files), Some(name)) => files.iter().any(|file| file.name == *name),
+            _ => true,
+        }
+    }
+
     /// Whether the file is unchanged, as far as that is known.
     fn is_current(&self, storage: &StorageContext) -> bool {
         if let Some(streams) = &self.streams {
@@ -99,7 +109,7 @@ impl DatasetOpener {
             .get(&source_key(source))
             .into_iter()
             .flatten()
-            .filter(|observed| observed.is_current(storage))
+            .filter(|observed| observed.is_current(storage) && observed.is_in(source))
         {
             mismatches.entry(observed.column.clone()).or_default().push(observed.text.clone());
         }
@@ -123,6 +133,7 @@ impl DatasetOpener {
             column: mismatch.column.to_lowercase(),
             text: mismatch.text.clone(),
             file: store_mismatch(error, source, mismatch, engine),
+            name: error.file().map(String::from),
             streams: reads_pipe(std::slice::from_ref(source)).then(|| Arc::downgrade(streams)),
         };
         let mut known = self.mismatches.lock();
@@ -190,6 +201,7 @@ impl DatasetOpener {
         let caches_columns = settings.column_cache
             && !settings.reuse
             && !usage.reuses_aggregates
+            && source.options.earlier_loads.is_none()
             && !executor.remote.is_set()
             && !engine.options.plain_plans;
         // A layout leads to cached footers, whose statistics answer queries as cached columns do.
@@ -258,6 +270,10 @@ impl DatasetOpener {
                 && let Some(log) =
                     TableLog::find(&source.locations, &source.options, request.storage)?
             {
+                if !source.options.renames.is_empty() {
+                    return Err(Error::unsupported("the option `rename` for a table with a log")
+                        .hint("rename its columns in the query: SELECT * RENAME (old AS new) FROM ..."));
+                }
                 let table = log.open(&request, &zone, run_untimed)?;
                 if source.purpose != Purpose::Read {
                     return Ok(dataset_table(
@@ -308,7 +324,7 @@ fn dataset_table(
         Purpose::Read | Purpose::Answer | Purpose::MaterializedView | Purpose::Postgres => {
             return Ok((Arc::new(DatasetTable::new(dataset)), stored));
         }
-        Purpose::Listed(_) => {
+        Purpose::Listed(_) | Purpose::Loads => {
             return Err(Error::internal("a listing was opened as a dataset").into());
         }
         Purpose::SniffCsv => sniff_csv::sniff_csv_table(&dataset)?,
@@ -323,7 +339,7 @@ fn dataset_table(
     Ok((memory_table(description)?, stored))
 }
 
-fn memory_table(batch: RecordBatch) -> Result<Arc<dyn TableProvider>> {
+pub(super) fn memory_table(batch: RecordBatch) -> Result<Arc<dyn TableProvider>> {
     Ok(Arc::new(MemTable::try_new(batch.schema(), vec![vec![batch]])?))
 }
 

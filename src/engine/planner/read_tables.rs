@@ -58,10 +58,7 @@ impl Planner<'_> {
         for (name, provider) in scans {
             let source = self.find_scanned_source(&name);
             let locations = source.map(|it| it.locations.clone()).unwrap_or_default();
-            let parts = match self.catalog.stored_table(&name)? {
-                Some(table) => table.load_record(),
-                None => self.catalog.default_schema().details.get(&provider).load_record,
-            };
+            let parts = self.record_of(&name, &provider)?;
             if source.is_some() || !parts.is_empty() {
                 let is_whole = whole.contains(&name);
                 found.push(ReadTable { name, provider, locations, parts, is_whole });

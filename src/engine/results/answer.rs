@@ -8,6 +8,7 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use futures::Stream;
 use swath_common::error::{Error, ErrorKind, Result};
+use swath_common::loaded_file::LoadedFile;
 use swath_common::logical_type::{LogicalType, LogicalTypes};
 use swath_common::notes::{Note, NoteTag, Notes};
 use swath_output::FileOptions;
@@ -317,6 +318,7 @@ impl AnswerStream {
             kind: self.kind,
             batches,
             notes: self.notes.list(),
+            loaded_files: self.notes.loaded_files(),
             elapsed: self.started.elapsed(),
             origin: self.origin,
         }
@@ -353,6 +355,7 @@ pub struct Answer {
     kind: AnswerKind,
     batches: Vec<RecordBatch>,
     notes: Vec<Note>,
+    loaded_files: Vec<LoadedFile>,
     elapsed: Duration,
     pub(crate) origin: Origin,
 }
@@ -382,6 +385,12 @@ impl Answer {
     /// `None` for other statements, with RETURNING, and for a COPY that returns statistics.
     pub fn rows_affected(&self) -> Option<u64> {
         if self.origin.gives_count { self.scalar().ok() } else { None }
+    }
+
+    /// What a `COPY INTO` has done with each file of its source, or would do in a dry run. Empty for
+    /// other statements.
+    pub fn loaded_files(&self) -> &[LoadedFile] {
+        &self.loaded_files
     }
 
     /// Notes about what was inferred, skipped or converted.

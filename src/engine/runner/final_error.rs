@@ -16,7 +16,7 @@ pub(super) async fn explain(error: Error, mismatch: Option<Error>, planner: &Pla
     let error = match planner.destination.as_load() {
         Some(load) => {
             let widening = load.suggest_widening(&error);
-            with_target_hints(error, widening, "ON_ERROR 'reject'")
+            load.add_hints(with_target_hints(error, widening, "ON_ERROR 'reject'"))
         }
         None if planner.overrides.as_ref().is_some_and(TypeOverrides::has_declared_types) => {
             let widening = suggest_widening(&error, planner);

@@ -22,6 +22,7 @@ use swath_sql::statement::table_names::as_location;
 use super::suspended::Suspended;
 use super::{Runner, SessionParts, final_error};
 use crate::planner::Planner;
+use crate::planner::bad_files::BadFiles;
 use crate::planner::column_use::TypeOverrides;
 use crate::planner::statement::Statement;
 use crate::results::answer::AnswerStream;
@@ -42,6 +43,8 @@ const CHANGES_MAX: usize = 5;
 const CONFLICTS_MAX: usize = 100;
 /// The longest wait before such a retry.
 const BACKOFF_MAX_MS: u64 = 500;
+/// Limit (Writing): Restarts of a load to find the files that it sets aside
+const BAD_FILES_MAX: usize = 1000;
 
 /// Why a statement starts again. A new cause needs a variant, a limit, and a step in
 /// [`Attempts::find_cause`] that prepares the next attempt.
@@ -65,6 +68,8 @@ pub(super) enum Cause {
     FarTimestamp,
     /// A Delta table has refused nanoseconds, which may be those of a `TIMESTAMP` literal.
     FineLiteral,
+    /// A load that goes on without its bad files has found one, or is searching for one.
+    BadFile,
 }
 
 impl Cause {
@@ -75,6 +80,7 @@ impl Cause {
             // These happen once for each column, and once for each location.
             Cause::LateNanoseconds | Cause::LateDialect => usize::MAX,
             Cause::FarTimestamp | Cause::FineLiteral => 1,
+            Cause::BadFile => BAD_FILES_MAX,
             Cause::Conflict => CONFLICTS_MAX,
             Cause::Change => CHANGES_MAX,
             Cause::NarrowType => WIDENINGS_MAX,
@@ -92,6 +98,7 @@ pub(super) struct Attempts {
     streams: Arc<OpenStreams>,
     overrides: TypeOverrides,
     findings: Findings,
+    bad_files: BadFiles,
     /// A note for each widened column, and the error that has widened the first.
     widened: Vec<FileNote>,
     first_mismatch: Option<Error>,
@@ -111,6 +118,7 @@ impl Attempts {
             counts: HashMap::new(),
             overrides: TypeOverrides::default(),
             findings: Findings::default(),
+            bad_files: BadFiles::default(),
             widened: Vec::new(),
             first_mismatch: None,
             nanosecond_columns: Vec::new(),
@@ -175,6 +183,17 @@ impl Attempts {
         Some(cause)
     }
 
+    /// Decides whether a load can go on without the file that has caused its final error.
+    fn find_bad_file(&mut self, error: &Error) -> Option<Cause> {
+        if error.is_transient() || !self.bad_files.learn(error) {
+            return None;
+        }
+        // The types may be due to that file.
+        self.overrides.clear();
+        self.widened.clear();
+        self.count(Cause::BadFile)
+    }
+
     /// Returns the cause unless it has reached its limit.
     fn count(&mut self, cause: Cause) -> Option<Cause> {
         let count = self.counts.entry(cause).or_default();
@@ -222,9 +241,13 @@ impl Runner {
             if has_lost_moment || planner.executor.has_emitted_rows.load(Ordering::Relaxed) {
                 return Err(planner.inputs.locate_error(error, &planner.executor).await);
             }
-            let Some(cause) = attempts.find_cause(&error, &planner.inputs.sources, &self.session)
-            else {
-                return Err(final_error::explain(error, attempts.first_mismatch, &planner).await);
+            let cause = match attempts.find_cause(&error, &planner.inputs.sources, &self.session) {
+                Some(cause) => cause,
+                None => {
+                    let mismatch = attempts.first_mismatch.take();
+                    let error = final_error::explain(error, mismatch, &planner).await;
+                    attempts.find_bad_file(&error).ok_or(error)?
+                }
             };
             drop(planner);
             cancellation.handle.watch(None);
@@ -280,6 +303,8 @@ impl Runner {
         let mut planner = self.planner(executor);
         planner.ties = if runtime.settings().repeatable { Ties::All } else { Ties::OfFirstGroups };
         planner.overrides = Some(attempts.overrides.clone());
+        planner.bad_files = attempts.bad_files.clone();
+        planner.bad_files.begin_attempt();
         planner.shows_result = self.depth == 0 && cancellation.handle.output_file().is_none();
         planner
     }

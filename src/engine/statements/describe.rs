@@ -173,6 +173,10 @@ async fn plan_schema(
             Schema::new(columns)
         }
         SqlStatement::Query(_) => return Ok(rows.unwrap_or_else(Planned::done)),
+        SqlStatement::CopyInto(copy) if copy.is_dry_run() => {
+            return super::load::describe_files(&[])
+                .map(|it| without_rows(Schema::clone(&it.schema)));
+        }
         SqlStatement::CopyTo(_) | SqlStatement::CopyInto(_) => {
             result_schema(!statement.gives_count())?
         }

@@ -28,8 +28,8 @@ use swath_storage::object_store::{is_url, shown};
 
 use crate::catalog::names::relation_key;
 use crate::planner::Planner;
+use crate::planner::load_records::{path_of, read_record_at};
 use crate::planner::read_tables::{ReadTable, ReadTables};
-use crate::write::load_record::{path_of, read_record_at};
 
 /// The inputs of one write.
 #[derive(Default)]
@@ -121,7 +121,7 @@ impl Inheritance {
             added.traces.push(Trace::ANY_FILE);
         }
         let is_empty = !added.has_files() && added.traces.is_empty();
-        Ok((!is_empty).then_some(Load { base, added, is_inherited: true }))
+        Ok((!is_empty).then_some(Load { base, added, is_inherited: true, ..Load::default() }))
     }
 
     /// Returns the entries that the record `base` lacks, and whether it has files.

@@ -1,13 +1,13 @@
 //! The target of COPY INTO: a Delta table or a local directory, with its record and its columns.
 
 use std::collections::HashSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::platform::paths::path_text;
-use swath_dataset::listing::{self, StorageContext};
+use swath_dataset::listing::StorageContext;
 use swath_dataset::partitions::hive_partitions;
 use swath_formats::InputFormat;
 use swath_output::OutputFormat;
@@ -16,23 +16,18 @@ use swath_output::partition::names::is_varchar_key;
 use swath_sql::locations::sources::Source;
 use swath_sql::statement::copy::{CopyValue, WrittenOptions};
 use swath_storage::load_record::{ColumnEntry, Load};
-use swath_storage::object_store::is_url;
 use swath_storage::table_format::TableFormat;
 
 use super::append_check::first_data_file;
 use super::{Directory, DirectoryKind, Target};
 use crate::planner::Planner;
+use crate::planner::load_records::path_of;
 
 /// Whether a load creates its target.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum LoadTurn {
     First,
     Later,
-}
-
-/// The path or URL that a location means.
-pub(crate) fn path_of(location: &str, storage: &StorageContext) -> PathBuf {
-    listing::resolve(location, storage).unwrap_or_else(|_| location.to_string()).into()
 }
 
 /// The partition keys of a local directory of plain files.
@@ -119,7 +114,7 @@ impl Target {
         let base = inherited.and_then(|load| load.base.clone());
         let mut added = inherited.map(|load| load.added.clone()).unwrap_or_default();
         added.columns.extend(columns);
-        self.set_load(Load { base, added, is_inherited: true });
+        self.set_load(Load { base, added, is_inherited: true, ..Load::default() });
     }
 
     /// The columns of the target; none if it is new.
@@ -207,25 +202,5 @@ impl Target {
             return swath_output::delta::add_columns(&mut write.table, written);
         }
         Ok(())
-    }
-}
-
-/// The parts of the record of a table that is only read. Other locations have none.
-pub(crate) fn read_record_at(path: &Path, storage: &StorageContext) -> Result<HashSet<String>> {
-    let location = path.to_string_lossy();
-    let is_local = !is_url(&location);
-    if is_local && !(storage.sandbox.allows(path) && path.is_dir()) {
-        return Ok(HashSet::new());
-    }
-    #[cfg(feature = "delta")]
-    if super::delta::is_table(path, storage).unwrap_or(false) {
-        return storage.open_delta_table(&location)?.load_record();
-    }
-    match is_local {
-        true => storage
-            .directory_changes()
-            .read_load_record(path)
-            .map_err(|error| Error::io("read", &location, &error)),
-        false => Ok(HashSet::new()),
     }
 }

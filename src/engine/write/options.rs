@@ -216,11 +216,7 @@ impl OptionValue<'_> {
     }
 
     pub(crate) fn flag(&self) -> Result<bool> {
-        match self.text().to_lowercase().as_str() {
-            "true" | "1" | "on" => Ok(true),
-            "false" | "0" | "off" => Ok(false),
-            _ => Err(self.wrong("true or false")),
-        }
+        self.value.as_flag().ok_or_else(|| self.wrong("true or false"))
     }
 
     fn time_format(&self) -> Result<String> {

@@ -44,6 +44,8 @@ pub struct ColumnSpec {
     pub name: String,
     /// The exact spelling in the files, if other columns differ from it only by case.
     pub source_name: Option<String>,
+    /// All its names in the files, if the option `rename` applies to one of them. No file has two.
+    pub stored_names: Vec<String>,
     /// The name of the column whose fields this one has as they are written.
     pub text_of: Option<String>,
     /// The type to produce.
@@ -82,6 +84,10 @@ pub struct ColumnSpec {
     pub is_typed_by_use: bool,
     /// What the load record keeps of its notation. It is set only for the source of COPY INTO.
     pub seen_notation: SeenNotation,
+    /// The type that the record keeps, which is `Null` without values. It is set for the same.
+    pub seen_type: Option<DataType>,
+    /// The type that its values would need, if earlier loads depend on the one that it has.
+    pub refused_type: Option<DataType>,
     /// What a scan must check because files declare other types.
     pub drift: Drift,
 }
@@ -92,6 +98,7 @@ impl ColumnSpec {
         ColumnSpec {
             name: name.into(),
             source_name: None,
+            stored_names: Vec::new(),
             text_of: None,
             data_type,
             order: DateOrder::Iso,
@@ -109,7 +116,24 @@ impl ColumnSpec {
             date_order_options: Vec::new(),
             is_typed_by_use: false,
             seen_notation: SeenNotation::default(),
+            seen_type: None,
+            refused_type: None,
             drift: Drift::None,
+        }
+    }
+
+    /// Whether its name is enough to find it in the files.
+    pub fn is_found_by_name(&self) -> bool {
+        self.source_name.is_none() && self.stored_names.is_empty()
+    }
+
+    /// The same column, but found in the files as another one is.
+    #[must_use]
+    pub fn found_like(self, other: &ColumnSpec) -> Self {
+        ColumnSpec {
+            source_name: other.source_name.clone(),
+            stored_names: other.stored_names.clone(),
+            ..self
         }
     }
 
@@ -150,7 +174,9 @@ impl ColumnSpec {
         let mut error = error
             .with_code(ErrorCode::InvalidTextRepresentation)
             .with_detail(Detail::RejectableRow);
-        if let Some(wider) = wider_type(self, text).filter(|_| !self.guessed) {
+        if !self.guessed
+            && let Some(wider) = self.refused_type.clone().or_else(|| wider_type(self, text))
+        {
             error = error.with_detail(Detail::WiderType(self.name.clone(), sql_type_name(&wider)));
         }
         match self.data_type {
@@ -192,7 +218,7 @@ impl ColumnSpec {
     /// The name under which zone maps store the column. Each way of reading it has its own.
     pub fn zone_map_key(&self) -> String {
         let mut name = self.name.to_lowercase();
-        if let Some(source) = &self.source_name {
+        for source in self.source_name.iter().chain(&self.stored_names) {
             name += &format!("\n={source}");
         }
         let is_usual = self.guessed

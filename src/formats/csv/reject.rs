@@ -38,6 +38,8 @@ pub struct Reject {
     pub text: Option<String>,
     /// The message that the error would have had.
     pub reason: String,
+    /// The whole row as it is written, without its line ending.
+    pub row: Option<String>,
 }
 
 impl Reject {

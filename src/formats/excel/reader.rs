@@ -132,8 +132,11 @@ impl SheetReader {
             for decoder in self.decoders.iter_mut().flatten() {
                 let cell = find_cell(cells, (row, decoder.column));
                 if let (false, Some(&cell)) = (decoder.push(cell, sheet), cell) {
-                    InvalidCell { sheet, spec: decoder.text.spec(), cell }
-                        .report(self.on_error, request)?;
+                    InvalidCell { sheet, spec: decoder.text.spec(), cell, row: cells }.report(
+                        self.on_error,
+                        request,
+                        *is_kept,
+                    )?;
                     *is_kept &= self.on_error != OnError::Reject;
                 }
             }
@@ -276,11 +279,23 @@ struct InvalidCell<'a> {
     sheet: &'a Sheet,
     spec: &'a ColumnSpec,
     cell: Cell,
+    /// The cells of its row that have values.
+    row: &'a [Cell],
 }
 
 impl InvalidCell<'_> {
-    /// Fails, or counts the cell in a note, as `on_error` specifies.
-    fn report(&self, on_error: OnError, request: &ReadRequest) -> Result<()> {
+    /// The row as a JSON object, with a key such as `B7` for each cell.
+    fn format_row(&self) -> String {
+        let format = |cell: &Cell| {
+            let text = serde_json::Value::from(self.sheet.strings.text(cell));
+            format!("\"{}\":{text}", cell_name(cell.position))
+        };
+        format!("{{{}}}", Vec::from_iter(self.row.iter().map(format)).join(","))
+    }
+
+    /// Fails, or counts the cell in a note, as `on_error` specifies. A rejected row is counted with
+    /// the cell that `is_first`.
+    fn report(&self, on_error: OnError, request: &ReadRequest, is_first: bool) -> Result<()> {
         let (file, name) = (&self.sheet.file_name, &self.spec.name);
         let expected = self.spec.type_name();
         match on_error {
@@ -296,15 +311,14 @@ impl InvalidCell<'_> {
                     column: Some(name.clone()),
                     expected: Some(expected),
                     text: Some(self.sheet.strings.text(&self.cell).to_string()),
+                    row: Some(self.format_row()),
                     ..Reject::from_error(file, &self.to_error(request.dataset))
                 };
-                request.notes.tally_in_file(
-                    NoteKind::Rejected,
-                    file,
-                    "skipped invalid rows",
-                    1,
-                    || reject.reason.clone(),
-                );
+                if is_first {
+                    let event = "skipped invalid rows";
+                    let first = || reject.reason.clone();
+                    request.notes.tally_in_file(NoteKind::Rejected, file, event, 1, first);
+                }
                 request.rejects.push(reject);
             }
         }

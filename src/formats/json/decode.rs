@@ -424,6 +424,13 @@ impl ObjectDecoder {
         self.slots.push(0);
     }
 
+    /// Makes the decoders of a key take another one too, in any case.
+    pub(super) fn add_synonym(&mut self, synonym: &str, key: &str) {
+        if let Some(&idx) = self.by_name.get(key) {
+            self.by_lower_name.entry(synonym.to_lowercase()).or_insert(idx);
+        }
+    }
+
     /// Registers a key that inspection found, after all decoders were added.
     pub(super) fn expect_key(&mut self, key: &str) {
         self.keys.insert(key.as_bytes());

@@ -120,7 +120,7 @@ impl Verifier {
                 && spec.guessed
                 && has_decimals(&spec.data_type)
                 && spec.data_type != shape.data_type();
-            if is_shared_decimal || spec.source_name.is_some() {
+            if is_shared_decimal || !spec.is_found_by_name() {
                 return Err(unconfirmed());
             }
             columns.push((name, shape, ColumnObserver::new(confirmation.null_words.clone())));

@@ -125,7 +125,12 @@ impl JsonReader {
             let basis =
                 if spec.guessed && !layout.all_varchar { inferred } else { Basis::Declared };
             let key = spec.source_name.as_deref().unwrap_or(spec.field_name());
+            let (key, other_keys) = match spec.stored_names.split_first() {
+                Some((first, others)) => (first.as_str(), others),
+                None => (key, &[][..]),
+            };
             columns.add(key, spec.source_name.is_none(), Decoder::new(spec, basis));
+            other_keys.iter().for_each(|other| columns.add_synonym(other, key));
         }
         layout.members.iter().for_each(|member| columns.expect_key(&member.name));
         let (request, on_error) = (Arc::clone(request), layout.on_error);
@@ -153,9 +158,12 @@ impl JsonReader {
         {
             match self.records.advance()? {
                 Next::Record => kept.push(self.decode_record()?),
-                Next::Invalid { error, offset, text } => {
+                Next::Invalid { error, offset, row } => {
                     let reject = Reject::from_error(self.records.file_name(), &error);
-                    self.policy.reject(Reject { byte: Some(offset), text: Some(text), ..reject });
+                    let reject = Reject { text: Some(excerpt(row.as_bytes())), ..reject };
+                    self.policy.count_rejected(&reject);
+                    let reject = Reject { byte: Some(offset), row: Some(row), ..reject };
+                    self.policy.request.rejects.push(reject);
                     self.policy.request.rejects.count_rows(1)?;
                 }
                 Next::End => break,
@@ -243,7 +251,14 @@ impl JsonReader {
                 {
                     samples.require(file, self.record_count)?;
                 }
-                is_kept &= self.policy.handle_mismatches(idx, value, records, context)?;
+                let rejects = self.policy.handle_mismatches(idx, value, records, context)?;
+                for reject in rejects {
+                    if std::mem::take(&mut is_kept) {
+                        self.policy.count_rejected(&reject);
+                    }
+                    let row = String::from_utf8_lossy(record.json()).into_owned();
+                    self.policy.request.rejects.push(Reject { row: Some(row), ..reject });
+                }
             }
         }
         if !is_kept {
@@ -277,7 +292,7 @@ impl JsonReader {
 }
 
 impl ErrorPolicy {
-    /// Handles the mismatches in the value of one column; returns whether the row is kept.
+    /// Handles the mismatches in the value of one column, and returns those that reject the row.
     #[cold]
     fn handle_mismatches(
         &self,
@@ -285,8 +300,9 @@ impl ErrorPolicy {
         column_value: Value<'_>,
         records: &Records,
         context: &mut Context,
-    ) -> Result<bool> {
+    ) -> Result<Vec<Reject>> {
         let spec = &self.specs[column_idx];
+        let mut rejects = Vec::new();
         for mismatch in std::mem::take(&mut context.mismatches) {
             let value = column_value.at(mismatch.value);
             // The only strings that can be invalid are those of an ENUM.
@@ -306,7 +322,7 @@ impl ErrorPolicy {
             if self.on_error == OnError::Error {
                 return Err(self.with_retry(error, spec, column_value, text));
             }
-            self.reject(Reject {
+            rejects.push(Reject {
                 byte: Some(records.record_offset()),
                 column: Some(spec.name.clone()),
                 expected: Some(expected),
@@ -314,7 +330,7 @@ impl ErrorPolicy {
                 ..Reject::from_error(records.file_name(), &error)
             });
         }
-        Ok(self.on_error == OnError::Null)
+        Ok(rejects)
     }
 
     fn mismatch_error(
@@ -359,7 +375,7 @@ impl ErrorPolicy {
         })
     }
 
-    fn reject(&self, reject: Reject) {
+    fn count_rejected(&self, reject: &Reject) {
         self.request.notes.tally_in_file(
             NoteKind::Rejected,
             &reject.file,
@@ -367,7 +383,6 @@ impl ErrorPolicy {
             1,
             || format!("line {}: {}", reject.line.unwrap_or(0), reject.reason),
         );
-        self.request.rejects.push(reject);
     }
 }
 

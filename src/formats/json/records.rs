@@ -15,6 +15,7 @@ use swath_common::units::BOM_BYTES;
 
 pub(super) use self::errors::excerpt;
 use super::tokenizer::{Kind, Problem, SyntaxError, Tape, Value};
+use crate::csv::reader::RECORD_LEN_MAX_BYTES;
 
 /// Small enough that the tokenizer finds the bytes in the CPU cache after a read.
 pub(super) const BUFFER_LEN_BYTES: usize = 256 * 1024;
@@ -64,11 +65,11 @@ pub(super) struct RecordOptions {
 pub(super) enum Next {
     /// A valid record, which [`Records::record`] returns.
     Record,
-    /// A record that was skipped, with the start of its text.
+    /// A record that was skipped, with its text.
     Invalid {
         error: Error,
         offset: u64,
-        text: String,
+        row: String,
     },
     End,
 }
@@ -337,24 +338,28 @@ impl Records {
         if !self.options.skips_invalid {
             return Err(self.with_skip_hint(error));
         }
-        let text = excerpt(if skips_line { self.unread() } else { &self.unread()[..len] });
+        let mut row = self.unread()[..len].to_vec();
         let offset = self.offset();
         self.start += len;
         if skips_line {
-            self.skip_line()?;
+            row.extend(self.skip_line()?);
         }
-        Ok(Next::Invalid { error, offset, text })
+        let row = String::from_utf8_lossy(row.trim_ascii_end()).into_owned();
+        Ok(Next::Invalid { error, offset, row })
     }
 
-    fn skip_line(&mut self) -> Result<()> {
+    /// Returns what it has skipped, up to the length of the longest record.
+    fn skip_line(&mut self) -> Result<Vec<u8>> {
+        let mut skipped = Vec::new();
         loop {
-            if let Some(len) = memchr::memchr(b'\n', self.unread()) {
-                self.start += len + 1;
-                return Ok(());
+            let line_len = memchr::memchr(b'\n', self.unread()).map(|at| at + 1);
+            let len = line_len.unwrap_or(self.unread().len());
+            if skipped.len() < RECORD_LEN_MAX_BYTES {
+                skipped.extend_from_slice(&self.unread()[..len]);
             }
-            self.start = self.filled;
-            if !self.refill()? {
-                return Ok(());
+            self.start += len;
+            if line_len.is_some() || !self.refill()? {
+                return Ok(skipped);
             }
         }
     }

@@ -124,13 +124,20 @@ impl Shape {
     /// The type of a nested column, or of a part of one. Values that have no common type are
     /// JSON, which is stored as VARCHAR.
     pub fn data_type(&self) -> DataType {
+        self.data_type_with(&DataType::Utf8View)
+    }
+
+    /// The same with another type for the parts that have no values.
+    pub fn data_type_with(&self, unknown: &DataType) -> DataType {
         match self.form() {
+            Form::Scalar if self.evidence.is_empty() && !self.has_strings => unknown.clone(),
             Form::Scalar => self.scalar_type(),
-            Form::List(item) => DataType::new_list(item.data_type(), true),
+            Form::List(item) => DataType::new_list(item.data_type_with(unknown), true),
             Form::Struct(members) => {
                 let fields = struct_fields(members).into_iter();
-                let field =
-                    |(name, shape): NamedShape<'_>| Field::new(name, shape.data_type(), true);
+                let field = |(name, shape): NamedShape<'_>| {
+                    Field::new(name, shape.data_type_with(unknown), true)
+                };
                 DataType::Struct(fields.map(field).collect())
             }
             Form::Json => DataType::Utf8View,

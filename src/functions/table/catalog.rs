@@ -1,7 +1,7 @@
 //! Registry entries for the table functions, in alphabetical order.
 
 use crate::registry::Parameter::{Item, Other};
-use crate::registry::Property::Series;
+use crate::registry::Property::{Replaceable, Series};
 use crate::registry::{Entry, function};
 
 #[rustfmt::skip]
@@ -33,6 +33,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("json_tree(json [, path])",
         "Returns a row for the JSON at a path and for every value inside it, depth first.",
         r#"SELECT fullkey, atom FROM json_tree('{"a": 1, "b": [2]}')"#),
+    function("loads(table)",
+        "Lists the files that COPY INTO has loaded into a table or set aside. The argument is a \
+         location or the name of a table.",
+        "SELECT * FROM loads('testdata/load-record-2/lake')")
+        .properties(&[Replaceable]),
     function("parquet_file_metadata(location)",
         "Lists the writer, row count and size of each Parquet file.",
         "SELECT * FROM parquet_file_metadata('testdata/formats/data.parquet')"),

@@ -270,15 +270,17 @@ impl PendingChanges {
     fn add_load(&mut self, load: &Load) {
         let earlier = self.load.take();
         let first = earlier.as_deref().unwrap_or(load);
-        let (base, mut added) = (first.base.clone(), first.added.clone());
+        let base = first.base.clone();
+        let mut added = first.to_record();
         if earlier.is_some() {
-            added.extend(&load.added);
+            added.extend(&load.to_record());
         }
         let is_inherited = first.is_inherited && load.is_inherited;
         self.load = Some(Arc::new(Load {
             base: base.filter(|_| !self.resets_markers),
             added,
             is_inherited,
+            ..Load::default()
         }));
     }
 }

@@ -8,11 +8,12 @@ use std::ops::ControlFlow;
 
 use datafusion::common::TableReference;
 use datafusion::sql::sqlparser::ast::{
-    Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, ObjectNamePart, Query, Visit,
+    ExcludeSelectItem, Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, ObjectNamePart,
+    Query, RenameSelectItem, Select, SelectItem, Visit, Visitor, WildcardAdditionalOptions,
 };
 use swath_common::error::{Error, ErrorCode, Result};
 
-use crate::ast::visit::{visit_expressions, visit_relations};
+use crate::ast::visit::{visit_expressions, visit_relations, walk};
 use crate::statement::Statement;
 
 /// The last parts of all names that a statement mentions in its expressions, in lower case.
@@ -39,6 +40,52 @@ pub fn mentioned_parts(statement: &Statement) -> HashSet<String> {
         }
         ControlFlow::<()>::Continue(())
     });
+    names
+}
+
+/// The lower-case names of the columns that wildcards exclude, replace or rename.
+pub fn mentioned_in_wildcards(statement: &Statement) -> HashSet<String> {
+    struct Names(Vec<Ident>);
+
+    impl Visitor for Names {
+        type Break = ();
+
+        fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<()> {
+            for item in &select.projection {
+                if let SelectItem::Wildcard(options) | SelectItem::QualifiedWildcard(_, options) =
+                    item
+                {
+                    self.0.extend(list_named_columns(options));
+                }
+            }
+            ControlFlow::Continue(())
+        }
+    }
+
+    let mut names = Names(Vec::new());
+    let _ = walk(statement, &mut names);
+    names.0.iter().map(|name| name.value.to_lowercase()).collect()
+}
+
+fn list_named_columns(options: &WildcardAdditionalOptions) -> Vec<Ident> {
+    let excluded = match &options.opt_exclude {
+        Some(ExcludeSelectItem::Single(name)) => std::slice::from_ref(name),
+        Some(ExcludeSelectItem::Multiple(names)) => names,
+        None => &[],
+    };
+    let renamed = match &options.opt_rename {
+        Some(RenameSelectItem::Single(item)) => std::slice::from_ref(item),
+        Some(RenameSelectItem::Multiple(items)) => items,
+        None => &[],
+    };
+    let mut names = Vec::from_iter(excluded.iter().filter_map(|name| name_parts(name).pop()));
+    names.extend(renamed.iter().map(|item| item.ident.clone()));
+    if let Some(except) = &options.opt_except {
+        names.push(except.first_element.clone());
+        names.extend_from_slice(&except.additional_elements);
+    }
+    let replaced = options.opt_replace.iter().flat_map(|replace| &replace.items);
+    names.extend(replaced.map(|item| item.column_name.clone()));
     names
 }
 

@@ -79,7 +79,7 @@ pub static TABLE_FUNCTIONS: LazyLock<Vec<&str>> = LazyLock::new(|| {
     let readers = FORMATS.iter().map(|format| format.1);
     BEFORE_READ_FUNCTIONS.into_iter().chain(readers).chain(AFTER_READ_FUNCTIONS).collect()
 });
-const BEFORE_READ_FUNCTIONS: [&str; 17] = [
+const BEFORE_READ_FUNCTIONS: [&str; 18] = [
     "check",
     "delta_scan",
     "diff",
@@ -90,6 +90,7 @@ const BEFORE_READ_FUNCTIONS: [&str; 17] = [
     "iceberg_scan",
     "json_each",
     "json_tree",
+    "loads",
     "parquet_file_metadata",
     "parquet_kv_metadata",
     "parquet_metadata",
@@ -102,7 +103,7 @@ const AFTER_READ_FUNCTIONS: [&str; 6] =
     ["read_blob", "read_json_objects", "read_text", "rejects", SHEETS, "sniff"];
 
 /// A table function of the program takes precedence over these, which the first release lacked.
-const YIELDING_FUNCTIONS: [&str; 3] = ["read_avro", SHEETS, "sqlite_scan"];
+const YIELDING_FUNCTIONS: [&str; 4] = ["loads", "read_avro", SHEETS, "sqlite_scan"];
 
 /// How a statement uses a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -127,6 +128,8 @@ pub enum Purpose {
     Parquet,
     /// The commits of a Delta Lake or Iceberg table: `history('path')`.
     History,
+    /// The files in the load record of a table: `loads('path')`.
+    Loads,
     /// The rows of a materialized view. The location is the name of the view.
     MaterializedView,
     /// The result of a nested statement, as in `FROM (DESCRIBE t)`. The locations are its SQL text
@@ -154,6 +157,7 @@ impl Purpose {
             "partitions" => Some(Purpose::Partitions),
             "parquet_metadata" => Some(Purpose::Parquet),
             "history" => Some(Purpose::History),
+            "loads" => Some(Purpose::Loads),
             _ if is_marker(name, NESTED_STATEMENT) => Some(Purpose::Answer),
             _ => ListedFunction::named(name).map(Purpose::Listed),
         }
@@ -530,6 +534,7 @@ impl Binder<'_> {
         mut options: ReadOptions,
         purpose: &mut Purpose,
     ) -> Result<(Vec<String>, ReadOptions)> {
+        let takes_table = *purpose == Purpose::Loads;
         let mut set = |name: &str, expr: &Expr| -> Result<()> {
             let value = value(expr)?;
             if let Purpose::Listed(listed) = &mut *purpose
@@ -542,6 +547,11 @@ impl Binder<'_> {
         let mut locations = Vec::new();
         for (idx, arg) in args.iter().enumerate() {
             match arg {
+                FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Identifier(table)))
+                    if idx == 0 && takes_table =>
+                {
+                    locations = vec![table.value.clone()];
+                }
                 FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) if idx == 0 => {
                     locations = match value(expr)? {
                         OptionValue::Text(location) => vec![location],

@@ -55,6 +55,14 @@ pub enum CopyValue {
     Text(String),
 }
 
+impl CopyInto {
+    /// Whether it has the option DRY_RUN, so that it returns a row for each file.
+    pub fn is_dry_run(&self) -> bool {
+        let given = self.options.values.iter().rfind(|(name, _)| name == "dry_run");
+        given.is_some_and(|(_, value)| value.as_flag() != Some(false))
+    }
+}
+
 impl WrittenOptions {
     pub fn has(&self, name: &str) -> bool {
         self.values.iter().any(|(written, _)| written.trim_start_matches("format.") == name)
@@ -62,6 +70,15 @@ impl WrittenOptions {
 }
 
 impl CopyValue {
+    /// `None` if it is neither true nor false.
+    pub fn as_flag(&self) -> Option<bool> {
+        match self.text().to_lowercase().as_str() {
+            "true" | "1" | "on" => Some(true),
+            "false" | "0" | "off" => Some(false),
+            _ => None,
+        }
+    }
+
     pub fn text(&self) -> &str {
         match self {
             CopyValue::Omitted => "true",

@@ -194,7 +194,7 @@ impl Statement {
     pub fn gives_count(&self) -> bool {
         match self {
             Statement::Change(change) => change.returning.is_none(),
-            Statement::CopyInto(_) => true,
+            Statement::CopyInto(copy) => !copy.is_dry_run(),
             Statement::CopyTo(copy) => !copy.options.has("return_stats"),
             _ => false,
         }

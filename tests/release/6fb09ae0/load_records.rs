@@ -80,6 +80,22 @@ fn a_partition_that_loses_another_file_is_noticed() {
 }
 
 #[test]
+fn the_next_load_learns_the_columns_and_names_of_the_loaded_files() {
+    for table in TABLES {
+        let fixtures = fixtures();
+        let dir = fixtures.path();
+        let files = format!("SELECT file, state FROM loads({table}) ORDER BY ALL");
+        assert_eq!(outcome(dir, &files), ",loaded|,loaded|,loaded", "{table}");
+        fs::write(dir.join("raw/shop=north/new.csv"), "id\n5\n").expect("written");
+        let query = "SELECT id, amount + 1 AS amount, shop, filename AS source FROM 'raw'";
+        assert_eq!(outcome(dir, &format!("COPY INTO {table} FROM ({query})")), "1", "{table}");
+        let expected = "raw/shop=north/a.csv,loaded|raw/shop=north/new.csv,loaded|\
+                        raw/shop=south/c.csv.gz,loaded|,loaded";
+        assert_eq!(outcome(dir, &files), expected, "{table}");
+    }
+}
+
+#[test]
 fn a_delta_checkpoint_has_the_record() {
     let fixtures = fixtures();
     let dir = fixtures.path();

@@ -270,6 +270,7 @@ pub(crate) fn has_options(options: &ReadOptions) -> bool {
     options.format.csv != CsvOptions::default()
         || options.format.excel != ExcelOptions::default()
         || !options.types.is_empty()
+        || !options.renames.is_empty()
         || !options.types_in_order.is_empty()
 }
 

@@ -23,7 +23,9 @@ use swath_sql::statement::change::Change;
 use swath_sql::statement::explain::{Explain, ExplainView};
 
 use super::change::collect::{Collector, nullable};
+use super::load::find_new_files;
 use super::open_change::OpenChange;
+use crate::planner::destination::Destination;
 use crate::planner::rebind::Unplanned;
 use crate::planner::single_task::as_single_task;
 use crate::planner::{Planned, Planner, Request};
@@ -61,8 +63,17 @@ pub(super) async fn plan_explain(
         return Box::pin(explain_change(planner, change, shown, request)).await;
     }
     let (statement, written) = explain.statement.reading_part()?;
+    let mut destination = Destination::Result;
+    if let SqlStatement::CopyInto(copy) = &explain.statement {
+        let Some(load) = Box::pin(find_new_files(planner, copy, request)).await? else {
+            let nothing: Plan = Arc::new(EmptyExec::new(Planned::done().schema));
+            shown.add(&nothing, written.map(|written| written + ", no new files"));
+            return shown.finish(planner);
+        };
+        destination = load;
+    }
     let physical = planner
-        .plan_with(&statement, request, async |planner, bound| {
+        .plan_for(destination, &statement, request, async |planner, bound| {
             let logical =
                 tie_break::break_ties(planner.logical(&bound.statement).await?, planner.ties)?;
             let mut state = planner.catalog.context().state();

@@ -1,39 +1,39 @@
-//! The steps of a load that are the same for every kind of target.
+//! The steps of a load up to its plan, which are the same for every kind of target.
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use futures::{StreamExt, stream};
 use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
-use swath_common::notes::{NoteKind, NoteTag};
-use swath_common::units::format_counted;
-use swath_dataset::columns::earlier_loads::EarlierLoads;
+use swath_common::loaded_file::LoadState;
+use swath_common::notes::Notes;
+use swath_dataset::Dataset;
 use swath_dataset::listing::{LoadableFile, list_loadable};
+use swath_dataset::table_functions::check::read_all;
+use swath_formats::csv::reject::OnError;
 use swath_sql::ast::ObjectName;
 use swath_sql::binder::identifiers::table_reference;
 use swath_sql::locations::sources::Source;
-use swath_storage::load_record::{FileEntry, Load, LoadRecord, Trace, concurrent_load};
+use swath_storage::load_record::{Document, LoadRecord, concurrent_load};
 
-use super::ambiguity::{
-    duplicate_error, list_names, lookup_error, rewritten_error, undecided_error, unrecorded_error,
-};
+use super::ambiguity::list_names;
 use super::columns::TargetColumns;
 use super::lookups::{NewLookup, find_new_lookups, list_lookups};
 use super::new_files::NewFiles;
 use super::options::{LoadOptions, OnUnrecorded};
 use super::query::{LoadQuery, Selection};
-use super::rejects::{remove_stale_rejects, save_rejects};
 use super::rewritten_partitions::RewrittenPartitions;
 use super::sheets::check_sheets;
 use super::source::is_target;
+use super::source_columns::KnownColumns;
 use super::unrecorded::UnrecordedRows;
 use crate::catalog::names::relation_key;
 use crate::planner::Planner;
+use crate::planner::bad_files::BadFile;
+use crate::planner::load_records::{path_of, read_record_at};
 use crate::runtime::shared::blocking;
-use crate::statements::find_table::{find_table, has_rows, names_files};
+use crate::statements::find_table::{has_rows, names_files};
 use crate::statements::untyped_columns::check_typed;
-use crate::write::load_record::{path_of, read_record_at};
 
 /// What a load needs to know of its target.
 pub(super) struct LoadTarget<'a> {
@@ -49,25 +49,30 @@ pub(super) struct LoadTarget<'a> {
 }
 
 pub(super) struct Loader {
-    table: ObjectName,
-    shown: String,
-    source: Source,
-    options: LoadOptions,
-    parts: HashSet<String>,
-    record: LoadRecord,
-    rejects: PathBuf,
+    pub(super) table: ObjectName,
+    pub(super) shown: String,
+    pub(super) source: Source,
+    pub(super) parts: HashSet<String>,
+    pub(super) record: LoadRecord,
+    pub(super) rejects: PathBuf,
     /// The directory of the target, or that of its catalog.
-    directory: Option<PathBuf>,
+    pub(super) directory: Option<PathBuf>,
     pub(super) files: NewFiles,
+    pub(super) columns: KnownColumns,
     pub(super) selection: Selection,
     /// The partitions of the source that have lost loaded files.
-    partitions: RewrittenPartitions,
+    pub(super) partitions: RewrittenPartitions,
     /// The location of a directory or Delta table.
     location: Option<PathBuf>,
-    unrecorded: UnrecordedRows,
+    pub(super) unrecorded: UnrecordedRows,
     /// The names of the new files that are recorded without their rows.
-    only_recorded: HashSet<String>,
-    new_lookups: Vec<NewLookup>,
+    pub(super) only_recorded: HashSet<String>,
+    pub(super) new_lookups: Vec<NewLookup>,
+    /// The name and the reason of each file that the record has as set aside, if this load sets
+    /// any aside.
+    pub(super) set_aside_before: HashSet<(String, Option<String>)>,
+    /// Takes the report of the load to its commit.
+    pub(super) report: Arc<OnceLock<Document>>,
 }
 
 impl Loader {
@@ -97,35 +102,45 @@ impl Loader {
         )?;
         let lookups = list_lookups(planner, &source, (directory, &rejects));
         let record = LoadRecord::decode(&parts)?;
-        let (all_options, executor) =
-            ((options.clone(), source.options.format.clone()), planner.executor.clone());
+        let bad_files = planner.bad_files.clone();
+        if options.skips_bad_files || options.is_dry_run {
+            bad_files.tolerate(listed.iter().map(|it| it.file.name.clone()).collect());
+        }
+        let mut reported = if bad_files.is_empty() { Vec::new() } else { record.list_files()? };
+        reported.retain(|file| file.state == LoadState::SetAside);
+        let all_options = (options.clone(), source.options.format.clone());
+        let executor = planner.executor.clone();
         let locations = source.locations.clone();
         let compare = move || {
             let new_lookups = find_new_lookups(&lookups, &record, &executor)?;
-            let files = NewFiles::compare(listed, &record, all_options, !has_conditions, executor)?;
+            let context = (executor, bad_files);
+            let files = NewFiles::compare(listed, &record, all_options, !has_conditions, context)?;
             let partitions = RewrittenPartitions::find(&files, &locations);
             Ok((files, partitions, record, new_lookups))
         };
         let (files, partitions, record, new_lookups) = blocking(compare).await?;
-        let (table, options, selection) = (table.clone(), options.clone(), Selection::default());
-        let location = directory.filter(|_| names_files(planner, &table)).map(Path::to_path_buf);
-        let (unrecorded, only_recorded) = Default::default();
         Ok(Loader {
-            table,
+            table: table.clone(),
             shown,
+            columns: KnownColumns::find(planner, &source, &record, &files).await?,
             source,
-            options,
             parts,
             record,
             rejects,
             directory: directory.map(Path::to_path_buf),
             files,
-            selection,
+            selection: Selection::default(),
             partitions,
-            location,
-            unrecorded,
-            only_recorded,
+            location: if names_files(planner, table) {
+                directory.map(Path::to_path_buf)
+            } else {
+                None
+            },
+            unrecorded: UnrecordedRows::default(),
+            only_recorded: HashSet::new(),
             new_lookups,
+            set_aside_before: reported.into_iter().map(|file| (file.file, file.reason)).collect(),
+            report: Arc::default(),
         })
     }
 
@@ -139,14 +154,14 @@ impl Loader {
 
     /// Reads a row of the target, if the record leaves open whether it has those of a new file.
     async fn find_unrecorded(&self, planner: &Planner<'_>) -> Result<UnrecordedRows> {
-        let is_decided = match self.options.on_unrecorded {
-            OnUnrecorded::Error => self.options.is_forced,
+        let is_decided = match self.files.options.on_unrecorded {
+            OnUnrecorded::Error => self.files.options.is_forced,
             OnUnrecorded::Load => true,
             OnUnrecorded::Record => false,
         };
         let rows = UnrecordedRows::new(&self.record);
         if is_decided
-            || !self.candidates().any(|it| rows.may_be_from(&it.entry))
+            || !self.candidates().any(|it| rows.may_be_from(it))
             || !has_rows(planner, &self.table).await?
         {
             return Ok(UnrecordedRows::default());
@@ -171,6 +186,27 @@ impl Loader {
         self.name_files(error)
     }
 
+    /// The query over the files that may be new, for a target with these columns.
+    pub(super) fn to_query(
+        &self,
+        planner: &Planner<'_>,
+        target: Arc<TargetColumns>,
+    ) -> Arc<LoadQuery> {
+        let location = self.location.as_deref();
+        let sources = planner.inputs.sources.iter();
+        let of_target = sources.filter(|it| is_target(it, location, &planner.executor.storage));
+        Arc::new(LoadQuery {
+            locations: self.source.locations.clone(),
+            files: self.candidates().map(|it| Arc::clone(&it.file)).collect(),
+            earlier: Arc::clone(&self.columns.earlier),
+            on_error: self.files.options.on_error,
+            target,
+            target_key: table_reference(&self.table).ok().as_ref().map(relation_key),
+            target_locations: of_target.map(|it| it.locations.clone()).collect(),
+            selection: Default::default(),
+        })
+    }
+
     /// Plans the query over the new files, for a target with these columns. It is planned again if
     /// it selects files that turn out not to be new. There is no plan if no file is left to load.
     pub(super) async fn plan<'a, T>(
@@ -183,23 +219,10 @@ impl Loader {
         if !columns.stored.is_empty() {
             self.unrecorded = self.find_unrecorded(planner).await?;
         }
-        let (location, storage) = (self.location.as_deref(), &planner.executor.storage);
-        let of_target = planner.inputs.sources.iter().filter(|it| is_target(it, location, storage));
-        let target_locations: Vec<_> = of_target.map(|it| it.locations.clone()).collect();
         planner.executor.files.forbid_provisional_layouts();
         let checkpoint = planner.executor.notes.checkpoint();
-        let earlier = Arc::new(EarlierLoads::new(&self.record.columns, &self.source.options));
         while self.has_candidates() {
-            let query = Arc::new(LoadQuery {
-                locations: self.source.locations.clone(),
-                files: self.candidates().map(|it| Arc::clone(&it.file)).collect(),
-                earlier: Arc::clone(&earlier),
-                on_error: self.options.on_error,
-                target: Arc::clone(&columns),
-                target_key: table_reference(&self.table).ok().as_ref().map(relation_key),
-                target_locations: target_locations.clone(),
-                selection: Default::default(),
-            });
+            let query = self.to_query(planner, Arc::clone(&columns));
             let plan = make_plan(planner, Arc::clone(&query)).await;
             self.selection = query.selection.lock().clone();
             let plan = plan.map_err(|error| self.name_files(error))?;
@@ -208,12 +231,18 @@ impl Loader {
             if are_new {
                 self.selection.check_current(planner).await?;
                 self.check_selected()?;
+                Box::pin(self.compare_unrecorded(planner)).await?;
                 let is_plan_outdated = self.exclude_only_recorded();
                 let has_files = self.loaded().next().is_some();
                 if !has_files || !is_plan_outdated {
                     if has_files {
-                        Box::pin(self.check_unrecorded(planner)).await?;
-                        check_typed(planner, &self.table, || Ok(self.parts.clone())).await?;
+                        self.check_unrecorded(planner)?;
+                        self.check_readable(planner).await?;
+                        if !self.files.options.is_dry_run {
+                            check_typed(planner, &self.table, || Ok(self.parts.clone())).await?;
+                        }
+                        let names = self.loaded().map(|it| it.file.name.clone());
+                        planner.bad_files.set_staged(names.collect());
                     }
                     return Ok((self, has_files.then_some(plan)));
                 }
@@ -240,19 +269,55 @@ impl Loader {
         self.selection.contains(name) && !self.only_recorded.contains(name)
     }
 
-    fn loaded(&self) -> impl Iterator<Item = &LoadableFile> {
+    pub(super) fn loaded(&self) -> impl Iterator<Item = &LoadableFile> {
         self.candidates().filter(|it| self.selection.contains(&it.file.name))
+    }
+
+    /// Finds the bad files that need no attempt of their own: those of which no row can be rejected
+    /// because they cannot be opened, and after the first bad file all that a scan would fail on.
+    async fn check_readable(&self, planner: &Planner<'_>) -> Result<()> {
+        let Some(dataset) = &self.selection.dataset else { return Ok(()) };
+        if dataset.options.format.csv.on_error == OnError::Reject {
+            let files = self.selection.files().filter(|file| file.is_seen);
+            let unreadable = files.filter_map(|file| {
+                let bad = BadFile::from_error(file.layout.as_ref().err()?);
+                Some((file.source.name.clone(), BadFile { is_unreadable: true, ..bad }))
+            });
+            planner.bad_files.add(unreadable.collect())?;
+        }
+        if !planner.bad_files.take_validation() {
+            return Ok(());
+        }
+        let mut dataset = Dataset::clone(dataset);
+        dataset.notes = Notes::default();
+        dataset.files.retain(|file| file.is_seen && self.takes(&file.source.name));
+        let thread_count = planner.executor.runtime.thread_count();
+        let _paused = planner.executor.timer.pause();
+        let found = blocking(move || {
+            let errors = read_all(&dataset, &Arc::default(), thread_count).into_iter();
+            // Another attempt would cure these.
+            let errors = errors.filter(|(_, error)| {
+                error.kind() == ErrorKind::Data
+                    && !error.is_transient()
+                    && error.type_mismatch().is_none()
+                    && error.unproven_dialect().is_none()
+            });
+            Ok(errors
+                .map(|(file, error)| (file.to_string(), BadFile::from_error(&error)))
+                .collect())
+        });
+        planner.bad_files.add(found.await?)
     }
 
     /// The selected files whose rows the target may have.
     fn doubtful(&self) -> impl Iterator<Item = &LoadableFile> {
-        self.loaded().filter(|it| self.unrecorded.may_be_from(&it.entry))
+        self.loaded().filter(|it| self.unrecorded.may_be_from(it))
     }
 
     /// Applies ON_UNRECORDED 'record' to the selected files, and returns whether it affects any.
     fn exclude_only_recorded(&mut self) -> bool {
         let count = self.only_recorded.len();
-        if self.options.on_unrecorded == OnUnrecorded::Record {
+        if self.files.options.on_unrecorded == OnUnrecorded::Record {
             let names: Vec<String> = self.doubtful().map(|it| it.file.name.clone()).collect();
             self.only_recorded.extend(names);
         }
@@ -262,43 +327,71 @@ impl Loader {
     /// Fails if a selected file may be a copy, or would be recorded without some of its rows.
     fn check_selected(&self) -> Result<()> {
         let new = &self.files;
-        let duplicate = new.describe_first(|name, idx| {
-            let original = new.undecided_original(idx).filter(|_| self.takes(name))?;
-            Some(format!("{name} {}", new.describe(original)))
-        });
-        if let Some((name, message)) = duplicate {
+        let describe = |name: &str, idx: usize| {
+            let original = new.undecided_original(idx)?;
+            self.takes(name).then(|| new.describe(original))
+        };
+        new.refuse(describe, |message, name| {
             let has_copies = new.originals.keys().any(|idx| new.skipped_original(*idx).is_some());
-            return Err(duplicate_error(message, name, has_copies));
-        }
-        if self.selection.is_undecided && !self.options.records_filtered {
+            new.options.statement.duplicate_error(message, name, has_copies)
+        })?;
+        if self.selection.is_undecided && !self.files.options.records_filtered {
             let files = Vec::from_iter(self.loaded());
             if !files.is_empty() {
-                return Err(undecided_error(&files));
+                return Err(new.options.statement.undecided_error(&files));
             }
         }
         Ok(())
     }
 
-    /// Fails if the target may have rows of a selected file that its record does not explain.
-    async fn check_unrecorded(&mut self, planner: &Planner<'_>) -> Result<()> {
-        if self.doubtful().next().is_some() {
-            let compared = self.unrecorded.compare(planner, &self.table, &self.selection).await;
-            compared.map_err(|error| self.name_files(error))?;
+    /// Clears the selected files of doubt if the values of the target allow that. The first
+    /// ON_UNRECORDED 'record' after a backfill takes the word of the user instead.
+    async fn compare_unrecorded(&mut self, planner: &Planner<'_>) -> Result<()> {
+        let is_vouched = self.files.options.on_unrecorded == OnUnrecorded::Record
+            && !self.unrecorded.are_settled();
+        if is_vouched || self.doubtful().next().is_none() {
+            return Ok(());
         }
+        let compared = self.unrecorded.compare(planner, &self.table, &self.selection).await;
+        compared.map_err(|error| self.name_files(error))
+    }
+
+    /// Fails if the target may have rows of a selected file that its record does not explain.
+    fn check_unrecorded(&self, planner: &Planner<'_>) -> Result<()> {
         let files = Vec::from_iter(self.doubtful());
         if !files.is_empty() {
             if self.is_overtaken(planner)? {
                 return Err(concurrent_load());
             }
-            return Err(unrecorded_error(&self.shown, &files));
+            let error = self.files.options.statement.unrecorded_error(&files);
+            return self.refuse(
+                &files,
+                "the table may have its rows from another statement",
+                error,
+            );
         }
-        if self.options.is_forced || self.options.on_unrecorded == OnUnrecorded::Load {
+        if self.files.options.is_forced || self.files.options.on_unrecorded == OnUnrecorded::Load {
             return Ok(());
         }
         let is_new = |it: &&LoadableFile| !self.files.history.contains(it.entry.lineage);
         let files = self.loaded().filter(is_new).filter(|it| self.partitions.contains(&it.entry));
         let files = Vec::from_iter(files);
-        if files.is_empty() { Ok(()) } else { Err(rewritten_error(&self.shown, &files)) }
+        if files.is_empty() {
+            return Ok(());
+        }
+        let error = self.files.options.statement.rewritten_error(&files);
+        self.refuse(&files, "a loaded file is gone from its partition", error)
+    }
+
+    /// Fails with an error about some files, or sets them aside.
+    fn refuse(&self, files: &[&LoadableFile], reason: &str, error: Error) -> Result<()> {
+        if !self.files.bad_files.are_tolerated() {
+            return Err(error);
+        }
+        let bad = BadFile::from_reason(reason.to_string());
+        self.files
+            .bad_files
+            .add(files.iter().map(|it| (it.file.name.clone(), bad.clone())).collect())
     }
 
     /// Adds the new files to an error that does not say which of them it is about.
@@ -314,105 +407,5 @@ impl Loader {
             files.extend(self.files.candidates());
         }
         error.hint(format!("the statement was loading {}", list_names(&files)))
-    }
-
-    /// What the commit of the planned rows adds to the record.
-    pub(super) fn to_load(&self) -> Load {
-        let mut files = self.files.recognized_entries();
-        for entry in files.iter_mut().filter(|it| self.files.replaces_others(it)) {
-            *entry = self.partitions.settle(*entry);
-        }
-        files.extend(self.loaded().map(|it| self.partitions.settle(it.entry)));
-        let recorded =
-            self.files.candidates().filter(|it| self.only_recorded.contains(&it.file.name));
-        files.extend(recorded.map(|it| FileEntry { has_named_rows: false, ..it.entry }));
-        let has_new = self.loaded().next().is_some() || !self.only_recorded.is_empty();
-        let settles = has_new && self.record.has_files() && self.record.is_incomplete();
-        let mut traces = Vec::from_iter(settles.then_some(Trace::SETTLED));
-        for lookup in &self.new_lookups {
-            traces.push(lookup.content);
-            // The rows may be those of the lookup, which a later load may name first.
-            if has_new {
-                traces.push(lookup.address);
-            }
-        }
-        let dataset = self.selection.dataset.as_deref().filter(|_| has_new);
-        let columns =
-            dataset.and_then(|it| Some(it.options.earlier_loads.as_ref()?.new_entries(it)));
-        let added = LoadRecord {
-            files,
-            traces,
-            columns: columns.unwrap_or_default(),
-            ..Default::default()
-        };
-        Load { base: Some(self.parts.clone()), added, is_inherited: false }
-    }
-
-    /// The last steps before the commit of staged rows.
-    pub(super) async fn prepare_commit(&self, planner: &Planner<'_>) -> Result<()> {
-        let notes = &planner.executor.notes;
-        self.files.report_skipped(notes);
-        self.files.report_repeated(|name| self.takes(name), notes);
-        if self.record.has_files() && self.options.on_unrecorded == OnUnrecorded::Error {
-            self.files.report_unknown_source(&self.shown, notes);
-        }
-        // A load that fails must leave no rejects.
-        notes.check_fatal()?;
-        let loaded: Vec<&LoadableFile> = self.loaded().collect();
-        remove_stale_rejects(planner, &loaded, &self.record.files, &self.rejects)?;
-        let Some(dataset) = &self.selection.dataset else { return Ok(()) };
-        let table = self.directory.as_deref();
-        save_rejects(planner, (&self.source.locations, dataset), &loaded, &self.rejects, table)
-            .await
-    }
-
-    /// Ends a load without rows. It records the files whose rows the target has.
-    pub(super) async fn finish_empty(&self, planner: &mut Planner<'_>) -> Result<()> {
-        self.files.report_skipped(&planner.executor.notes);
-        let mut must_record = !self.only_recorded.is_empty();
-        if self.files.loaded_before_count() > 0
-            && let Some(lookup) = self.new_lookups.first()
-        {
-            if self.options.on_unrecorded == OnUnrecorded::Error {
-                return Err(lookup_error(&self.files.files[0].file.name, &lookup.name));
-            }
-            must_record = true;
-        }
-        planner.executor.notes.check_fatal()?;
-        self.report_outcome(planner, 0);
-        if !must_record && (self.parts.is_empty() || self.files.recognized_entries().is_empty()) {
-            return Ok(());
-        }
-        let mut quiet = planner.quiet();
-        quiet.executor.cancellation = planner.executor.cancellation.clone();
-        let record = async {
-            let target = find_table(&quiet, &self.table).await?.append(&quiet).await?;
-            let (schema, rows) = (target.definition.schema, stream::empty().boxed_local());
-            target.writer.stage(&quiet, schema, rows, Some(self.to_load())).await?.commit().await
-        };
-        if must_record {
-            return record.await;
-        }
-        // The next load recognizes the files again.
-        if let Err(error) = record.await {
-            planner.executor.cancellation.commit_point.check()?;
-            let message = format!("the load record was not updated: {}", error.message());
-            planner.executor.notes.add_tagged(NoteKind::NotWritten, NoteTag::Routine, message);
-        }
-        Ok(())
-    }
-
-    pub(super) fn report_outcome(&self, planner: &Planner<'_>, row_count: u64) {
-        let count = |count: usize, noun| format_counted(count as u64, noun);
-        let (rows, files) = (format_counted(row_count, "row"), self.loaded().count());
-        let mut outcome =
-            format!("loaded {rows} from {} into {}", count(files, "file"), self.shown);
-        if let before @ 1.. = self.files.loaded_before_count() {
-            outcome += &format!("; skipped {} from earlier loads", count(before, "file"));
-        }
-        if let recorded @ 1.. = self.only_recorded.len() {
-            outcome += &format!("; recorded {} without loading", count(recorded, "file"));
-        }
-        planner.executor.notes.set_outcome(outcome);
     }
 }

@@ -1,14 +1,16 @@
 //! COPY INTO: appends the files of a source that the load record of the target does not have.
 //!
 //! ```text
-//! source     which location of the query is loaded
-//! new_files  which of its files are new, by the `history` of the record; `report` has the notes
-//! query      the query over those files; `selection` and `paths` find the files that it selects
-//! columns    whether the target takes its columns
-//! rows       the plan of the rows; `outputs` follows its columns back to the files
-//! ambiguity  the errors of a load that may double or forget rows
-//! loader     these steps in order, and what the commit adds to the record
-//! replace    the rows of changed files
+//! source          which location of the query is loaded
+//! new_files       which of its files are new, by the `history` of the record; `report` has the notes
+//! source_columns  the columns that its files have had, against which the query is bound
+//! query           the query over the new files; `selection` and `paths` find those that it selects
+//! columns         whether the target takes its columns
+//! rows            the plan of the rows; `outputs` follows its columns back to the files
+//! ambiguity       the errors of a load that may double or forget rows
+//! loader          these steps in order
+//! commit          what the commit adds to the record; `outcome` says what became of each file
+//! replace         the rows of changed files
 //! ```
 //!
 //! The source is listed once, and the query sees only the new files, in the versions of that
@@ -16,11 +18,13 @@
 
 mod ambiguity;
 mod columns;
+mod commit;
 mod history;
 mod loader;
 mod lookups;
 mod new_files;
 mod options;
+mod outcome;
 mod outputs;
 mod paths;
 mod query;
@@ -32,11 +36,12 @@ mod rows;
 mod selection;
 mod sheets;
 mod source;
+mod source_columns;
 mod unrecorded;
 
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::Field;
+use datafusion::arrow::datatypes::{Field, Schema};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_sql::ast::{ObjectName, Query};
 use swath_sql::binder::definition::Definition;
@@ -46,9 +51,11 @@ use swath_sql::locations::view_location::only_table;
 use swath_sql::statement::copy::{CopyInto, WrittenOptions};
 use swath_sql::statement::table_names::as_location;
 
+use self::ambiguity::WrittenLoad;
 use self::columns::{TargetColumns, TargetKind};
 use self::loader::{LoadTarget, Loader};
 use self::options::{LoadOptions, OnChanged};
+pub(super) use self::outcome::describe_files;
 use self::query::LoadQuery;
 use self::replace::{reads_target_error, replace_rows};
 use self::rows::AssignedRows;
@@ -60,6 +67,7 @@ use super::untyped_columns::untyped_entries;
 use crate::catalog::names::relation_key;
 use crate::catalog::temporary_tables::shown_name;
 use crate::planner::destination::Destination;
+use crate::planner::load_records::path_of;
 use crate::planner::{Planned, Planner, Request};
 use crate::runtime::shared::blocking;
 use crate::statements::find_table::{find_table, names_files};
@@ -72,8 +80,24 @@ pub(super) async fn run_load(
     copy: &CopyInto,
     request: Request<'_>,
 ) -> Result<Planned> {
+    let (options, written, has_conditions) = resolve_load(planner, copy, request).await?;
+    let load = (copy, &options, has_conditions);
+    if !names_files(planner, &copy.table) {
+        return Box::pin(load_table(planner, load, &written, request)).await;
+    }
+    Box::pin(load_files(planner, load, written, request)).await
+}
+
+/// Finds the sources of the query. Returns the options of the load, the other options, and whether
+/// the query may select files.
+async fn resolve_load(
+    planner: &mut Planner<'_>,
+    copy: &CopyInto,
+    request: Request<'_>,
+) -> Result<(LoadOptions, WrittenOptions, bool)> {
     let mut written = copy.options.clone();
-    let options = LoadOptions::take(&mut written)?;
+    let statement = WrittenLoad::new(copy, request.statement);
+    let options = LoadOptions { statement, ..LoadOptions::take(&mut written)? };
     let mut query = Query::clone(&copy.query).into();
     planner.resolve(&mut query, request).await?;
     if options.on_changed == OnChanged::Replace
@@ -81,12 +105,49 @@ pub(super) async fn run_load(
     {
         return Err(reads_target_error());
     }
-    let has_conditions = query.as_query().and_then(only_table).is_none();
-    let load = (copy, &options, has_conditions);
-    match names_files(planner, &copy.table) {
-        true => Box::pin(load_files(planner, load, written, request)).await,
-        false => Box::pin(load_table(planner, load, &written, request)).await,
+    Ok((options, written, query.as_query().and_then(only_table).is_none()))
+}
+
+/// For EXPLAIN, which may not open the target for a write: the destination under which the query
+/// sees only the new files. `None` if there are none.
+pub(super) async fn find_new_files(
+    planner: &mut Planner<'_>,
+    copy: &CopyInto,
+    request: Request<'_>,
+) -> Result<Option<Destination>> {
+    let (options, _, has_conditions) = resolve_load(planner, copy, request).await?;
+    let storage = &planner.executor.storage;
+    let mut path = None;
+    if names_files(planner, &copy.table) {
+        path = Some(path_of(&resolve_target(planner, &copy.table)?.locations[0], storage));
     }
+    let (source, _) = find_source(&planner.inputs.sources, path.as_deref(), storage)?;
+    let name = shown_name(&copy.table);
+    let directory = path.clone().or_else(|| planner.catalog.catalog_directory());
+    let described = LoadTarget {
+        table: &copy.table,
+        shown: shown_table(&copy.table),
+        parts: planner.read_load_record(&copy.table).await?,
+        rejects_prefix: path.map_or(name, |path| path.to_string_lossy().into_owned()),
+        directory: directory.as_deref(),
+    };
+    let loader = Loader::begin(planner, (source, has_conditions), &options, described).await?;
+    if !loader.has_candidates() {
+        return Ok(None);
+    }
+    let quiet = planner.quiet();
+    // A target that cannot be read yet has no columns.
+    let rows = find_table(&quiet, &copy.table).await?.scan(&quiet).await;
+    let schema = rows.map_or_else(|_| Arc::new(Schema::empty()), |rows| rows.schema());
+    let columns = TargetColumns {
+        shown: shown_table(&copy.table),
+        kind: TargetKind::Declared,
+        stored: schema.fields().iter().map(|field| Field::clone(field)).collect(),
+        existing_count: schema.fields().len(),
+        partition_keys: Vec::new(),
+        allows_new: options.allows_new_columns,
+    };
+    Ok(Some(Destination::Load(loader.to_query(planner, Arc::new(columns)))))
 }
 
 /// The directory or the Delta table that a statement loads into, for EXPLAIN.
@@ -99,11 +160,6 @@ pub(super) fn find_target(planner: &Planner<'_>, copy: &CopyInto) -> Result<Targ
 
 /// A statement, its options, and whether its query may select files.
 type Parsed<'a> = (&'a CopyInto, &'a LoadOptions, bool);
-
-async fn finish_empty(planner: &mut Planner<'_>, loader: &Loader) -> Result<Planned> {
-    loader.finish_empty(planner).await?;
-    counted(0).map(Planned::from_batch)
-}
 
 /// Loads into a directory or a Delta table, which need not exist.
 async fn load_files(
@@ -129,7 +185,7 @@ async fn load_files(
     };
     let loader = Loader::begin(planner, (source, has_conditions), options, described).await?;
     if !loader.has_candidates() {
-        return finish_empty(planner, &loader).await;
+        return loader.finish_empty(planner).await;
     }
     let kind = match target.is_parquet() {
         _ if target.is_delta() => TargetKind::Delta,
@@ -138,7 +194,7 @@ async fn load_files(
     };
     if loader.files.has_replaced() {
         let planned = Box::pin(replace_rows(planner, loader, copy, kind, request));
-        return Ok(Planned { is_written: true, ..planned.await? });
+        return Ok(Planned { is_written: !options.is_dry_run, ..planned.await? });
     }
     let existing = target.stored_fields(planner, &stored).await?;
     target.load = Some(if existing.is_empty() { LoadTurn::First } else { LoadTurn::Later });
@@ -163,19 +219,20 @@ async fn load_files(
         .await
     };
     let (loader, write) = loader.plan(planner, columns, make_plan).await?;
-    let Some(mut write) = write else { return finish_empty(planner, &loader).await };
+    let Some(mut write) = write else { return loader.finish_empty(planner).await };
     if options.allows_new_columns {
         write.target.add_columns(&write.schema)?;
     }
-    let mut load = loader.to_load();
+    let mut load = loader.to_load()?;
     // The readers of other directories infer the type of a column from all its values.
     if kind != TargetKind::OtherDirectory {
         load.added.columns.extend(untyped_entries(planner));
     }
     write.target.set_load(load);
     let staged = write.stage(planner).await.map_err(|error| loader.explain(planner, error))?;
-    loader.prepare_commit(planner).await?;
-    loader.report_outcome(planner, staged.row_count());
+    if let Some(dry_run) = loader.prepare_commit(planner, staged.row_count()).await? {
+        return Ok(dry_run);
+    }
     let result = blocking(move || staged.commit()).await?;
     Ok(Planned { is_written: true, ..Planned::from_batch(result) })
 }
@@ -216,11 +273,12 @@ async fn load_table(
     }
     let (loader, plan) =
         plan_assigned(planner, loader, copy, (&target.definition, kind), request).await?;
-    let Some(AssignedRows { plan, .. }) = plan else { return finish_empty(planner, &loader).await };
-    let staged = append(planner, (table.as_ref(), target), plan, Some(loader.to_load()), None);
+    let Some(AssignedRows { plan, .. }) = plan else { return loader.finish_empty(planner).await };
+    let staged = append(planner, (table.as_ref(), target), plan, Some(loader.to_load()?), None);
     let (staged, count) = staged.await.map_err(|error| loader.explain(planner, error))?;
-    loader.prepare_commit(planner).await?;
-    loader.report_outcome(planner, count);
+    if let Some(dry_run) = loader.prepare_commit(planner, count).await? {
+        return Ok(dry_run);
+    }
     staged.commit().await?;
     counted(count as i64).map(Planned::from_batch)
 }

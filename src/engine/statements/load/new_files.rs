@@ -30,6 +30,7 @@ use super::history::{History, is_moved};
 use super::options::{LoadOptions, OnChanged, OnDuplicate};
 use super::query::Selection;
 use super::replace::no_filename_error;
+use crate::planner::bad_files::BadFiles;
 use crate::runtime::executor::Executor;
 
 /// A file that gets a new time before every load would otherwise grow the record without end.
@@ -48,6 +49,8 @@ pub(super) enum Status {
     /// The same, but from another path.
     Moved,
     Changed(Change),
+    /// An earlier attempt found it to be bad, or this one tries the files before it.
+    Excluded,
 }
 
 impl Status {
@@ -95,6 +98,7 @@ pub(super) struct NewFiles {
     /// The addresses of the files that swath wrote in place of loaded ones.
     replacements: HashSet<u64>,
     pub(super) executor: Executor,
+    pub(super) bad_files: BadFiles,
 }
 
 impl NewFiles {
@@ -107,7 +111,7 @@ impl NewFiles {
         record: &LoadRecord,
         (options, format): (LoadOptions, FormatOptions),
         reads_all: bool,
-        executor: Executor,
+        (executor, bad_files): (Executor, BadFiles),
     ) -> Result<Self> {
         let history = History::new(record);
         let generation = history.next_generation();
@@ -123,9 +127,16 @@ impl NewFiles {
             format,
             replacements: HashSet::new(),
             executor,
+            bad_files,
         };
         if !new.options.is_forced {
             new.find_unchanged();
+        }
+        let is_excluded = new.bad_files.excluded();
+        for (status, listed) in new.statuses.iter_mut().zip(&new.files) {
+            if *status == Status::Unread && is_excluded(&listed.file.name) {
+                *status = Status::Excluded;
+            }
         }
         let mut finder = OriginFinder::new(new.executor.storage.sandbox.clone());
         let find_origin = |idx: usize| {
@@ -429,7 +440,7 @@ impl NewFiles {
         self.replacements.contains(&file.address)
     }
 
-    fn is_replaced(&self, idx: usize) -> bool {
+    pub(super) fn is_replaced(&self, idx: usize) -> bool {
         self.options.on_changed == OnChanged::Replace
             && matches!(self.statuses[idx], Status::Changed(_))
     }
@@ -444,6 +455,7 @@ impl NewFiles {
             Status::Changed(_) => {
                 matches!(self.options.on_changed, OnChanged::Reload | OnChanged::Replace)
             }
+            Status::Excluded => false,
             status => !status.is_loaded(),
         };
         is_wanted && self.skipped_original(idx).is_none()
@@ -457,9 +469,10 @@ impl NewFiles {
         self.statuses.iter().filter(|it| it.is_loaded()).count()
     }
 
-    /// The entries to add for files that are not loaded now.
-    pub(super) fn recognized_entries(&self) -> Vec<FileEntry> {
-        let is_recorded = |(idx, listed): &(usize, FileEntry)| match self.statuses[*idx] {
+    /// Whether a file that is not loaded now gets an entry.
+    pub(super) fn is_recognized(&self, idx: usize) -> bool {
+        let listed = &self.files[idx].entry;
+        match self.statuses[idx] {
             Status::Recognized | Status::Moved => {
                 let is_same = |it: &&FileEntry| {
                     it.generation > 0
@@ -469,11 +482,15 @@ impl NewFiles {
             }
             _ => {
                 self.options.on_duplicate == OnDuplicate::Skip
-                    && self.skipped_original(*idx).is_some()
+                    && self.skipped_original(idx).is_some()
             }
-        };
-        let entries = self.files.iter().map(|it| it.entry).enumerate();
-        entries.filter(is_recorded).map(|(_, entry)| entry).collect()
+        }
+    }
+
+    /// The entries of those files.
+    pub(super) fn recognized_entries(&self) -> Vec<FileEntry> {
+        let recognized = (0..self.files.len()).filter(|idx| self.is_recognized(*idx));
+        recognized.map(|idx| self.files[idx].entry).collect()
     }
 }
 

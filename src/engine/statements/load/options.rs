@@ -4,6 +4,7 @@ use swath_common::error::{Error, Result};
 use swath_formats::csv::reject::OnError;
 use swath_sql::statement::copy::WrittenOptions;
 
+use super::ambiguity::WrittenLoad;
 use crate::write::options::OptionValue;
 
 #[derive(Default, Clone, Copy, PartialEq)]
@@ -39,10 +40,16 @@ pub(super) struct LoadOptions {
     pub(super) on_unrecorded: OnUnrecorded,
     /// Whether a file is recorded although a condition on its path drops rows.
     pub(super) records_filtered: bool,
+    /// What becomes of a bad row.
     pub(super) on_error: Option<OnError>,
+    /// Whether a file with an error is set aside.
+    pub(super) skips_bad_files: bool,
     pub(super) rejects: Option<String>,
     pub(super) allows_new_columns: bool,
     pub(super) is_forced: bool,
+    pub(super) is_dry_run: bool,
+    /// The statement, for hints that add an option to it.
+    pub(super) statement: WrittenLoad,
 }
 
 impl LoadOptions {
@@ -68,9 +75,17 @@ impl LoadOptions {
                 ("on_unrecorded", "record") => options.on_unrecorded = OnUnrecorded::Record,
                 ("on_unrecorded", _) => return Err(value.wrong("'error', 'load' or 'record'")),
                 ("record_filtered", _) => options.records_filtered = value.flag()?,
-                ("on_error", "error") => options.on_error = Some(OnError::Error),
-                ("on_error", "reject") => options.on_error = Some(OnError::Reject),
-                ("on_error", _) => return Err(value.wrong("'error' or 'reject'")),
+                ("on_error", action @ ("error" | "reject" | "skip_file")) => {
+                    options.skips_bad_files = action == "skip_file";
+                    options.on_error = match action {
+                        "error" => Some(OnError::Error),
+                        "reject" => Some(OnError::Reject),
+                        // The options of the source may still reject rows.
+                        _ => None,
+                    };
+                }
+                ("on_error", _) => return Err(value.wrong("'error', 'reject' or 'skip_file'")),
+                ("dry_run", _) => options.is_dry_run = value.flag()?,
                 ("rejects", "true" | "") => return Err(value.wrong("a directory")),
                 ("rejects", _) => options.rejects = Some(value.text()),
                 ("allow_new_columns", _) => options.allows_new_columns = value.flag()?,
@@ -105,7 +120,7 @@ mod tests {
     use swath_testing::generated_docs::{check_section, table};
 
     /// Each option of `LoadOptions::take`, with its value and its description.
-    const OPTION_DOCS: [(&str, &str); 8] = [
+    const OPTION_DOCS: [(&str, &str); 9] = [
         (
             "ON_CHANGED 'action'",
             "For a loaded file that has changed: `error` (default), `skip`, `reload` to add all its \
@@ -130,8 +145,8 @@ mod tests {
         ),
         (
             "ON_ERROR 'action'",
-            "For a bad row: `error` (default), or `reject` to set it aside and load the others, \
-             which reads the new files twice",
+            "For bad data: `error` (default), `skip_file` to set the whole file aside and load the \
+             others, or `reject` to do that with single rows, which reads the new files twice",
         ),
         (
             "REJECTS 'directory'",
@@ -139,6 +154,7 @@ mod tests {
         ),
         ("ALLOW_NEW_COLUMNS", "Add the columns and fields that a directory or a Delta table lacks"),
         ("FORCE", "Load all files, including those that were loaded before"),
+        ("DRY_RUN", "Change nothing, and return what would happen to each file"),
     ];
 
     #[test]

@@ -10,15 +10,16 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan, Volatility};
 use parking_lot::Mutex;
-use swath_common::error::{Error, Result};
+use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::traverse::Traverse;
-use swath_dataset::columns::earlier_loads::EarlierLoads;
+use swath_dataset::columns::earlier_loads::{EarlierLoads, suggest_source_type};
 use swath_dataset::provider::DatasetTable;
 use swath_dataset::snapshot::subset::FileSubset;
 use swath_dataset::{Dataset, DatasetFile};
 use swath_formats::csv::reject::OnError;
 use swath_plan::inspect::{any_expr, any_node};
 use swath_sql::locations::sources::{Purpose, Source};
+use swath_storage::load_record::ValueUses;
 
 use super::columns::TargetColumns;
 use super::outputs::find_name_column;
@@ -27,6 +28,7 @@ use crate::catalog::names::relation_key;
 use crate::planner::Planner;
 use crate::planner::destination::PlannedLoad;
 use crate::planner::rebind::{Planning, Unplanned};
+use crate::planner::value_uses::find_value_uses;
 use crate::runtime::remote::Remote;
 
 pub(super) struct LoadQuery {
@@ -60,6 +62,8 @@ pub(super) struct Selection {
     pub(super) name_column: Option<usize>,
     /// The first column of the source that the query stores unchanged, with that of the target.
     pub(super) first_stored: Option<(String, Field)>,
+    /// What the query does with each column of the dataset.
+    pub(super) uses: Vec<ValueUses>,
 }
 
 impl Selection {
@@ -70,6 +74,13 @@ impl Selection {
     pub(super) fn files(&self) -> impl Iterator<Item = &DatasetFile> {
         let files = self.dataset.iter().flat_map(|dataset| &dataset.files);
         files.filter(|file| self.contains(&file.source.name))
+    }
+
+    /// The hint for a value that does not fit a type which earlier loads depend on.
+    fn explain_kept_type(&self, error: &Error) -> Option<String> {
+        let (name, _) = error.wider_type()?;
+        let spec = self.dataset.as_ref()?.columns.iter().find(|it| it.name == name)?;
+        Some(suggest_source_type(name, &spec.data_type, spec.refused_type.as_ref()?))
     }
 
     /// Fails if the query, which was planned after the files were selected, may select others.
@@ -104,7 +115,23 @@ impl PlannedLoad for LoadQuery {
     }
 
     fn suggest_widening(&self, error: &Error) -> Option<String> {
-        self.target.suggest_widening(error, &self.selection.lock())
+        let selection = self.selection.lock();
+        // The target may well take the value.
+        if selection.explain_kept_type(error).is_some() {
+            return None;
+        }
+        self.target.suggest_widening(error, &selection)
+    }
+
+    fn add_hints(&self, mut error: Error) -> Error {
+        if error.kind() == ErrorKind::Data
+            && error.code() != ErrorCode::AmbiguousInput
+            && self.files.iter().any(|file| error.file() == Some(&file.name))
+        {
+            error = error.hint("to load the other files, add the option ON_ERROR 'skip_file'");
+        }
+        let kept = self.selection.lock().explain_kept_type(&error);
+        kept.into_iter().fold(error, Error::hint)
     }
 }
 
@@ -137,6 +164,9 @@ impl LoadQuery {
             selection.dataset = loaded_dataset(node);
             Ok(selection.dataset.is_some())
         })?;
+        if let Some(dataset) = &selection.dataset {
+            selection.uses = find_value_uses(plan, dataset)?;
+        }
         self.check_lookups(planner, plan)?;
         let with_text = planner.with_field_text(plan)?;
         let plan = with_text.as_ref().unwrap_or(plan);

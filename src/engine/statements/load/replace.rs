@@ -25,8 +25,9 @@ use swath_storage::load_record::hash;
 use super::columns::TargetKind;
 use super::loader::Loader;
 use super::new_files::{Change, NewFiles, Status};
+use super::plan_assigned;
+use super::rejects::delete_replaced_rejects;
 use super::rows::AssignedRows;
-use super::{finish_empty, plan_assigned};
 use crate::planner::{Planned, Planner, Request};
 use crate::runtime::batches::Batches;
 use crate::runtime::read_set::ReadSet;
@@ -64,7 +65,7 @@ pub(super) async fn replace_rows(
     let ChangeTarget { definition, rows, mut writer } = table.change(planner, Verb::Merge).await?;
     let (loader, plan) = plan_assigned(planner, loader, copy, (&definition, kind), request).await?;
     let Some(AssignedRows { plan, table: definition, has_additions, positions }) = plan else {
-        return finish_empty(planner, &loader).await;
+        return loader.finish_empty(planner).await;
     };
     if has_additions {
         writer.add_columns(&definition)?;
@@ -79,7 +80,7 @@ pub(super) async fn replace_rows(
     }
     let name = cast(ident(column), DataType::Utf8View);
     let files = list_replaced(&loader.files, |name| loader.takes(name))?;
-    writer.set_load(loader.to_load())?;
+    writer.set_load(loader.to_load()?)?;
 
     let mut validator = Validator::compile(planner, &definition).await?;
     let names = find_stored_names(planner, &rows, &name, &files).await?;
@@ -104,15 +105,21 @@ pub(super) async fn replace_rows(
     }
     validator.keys.run(planner, OldRows::All(rows)).await.map_err(named)?;
     let staged = blocking(move || writer.stage()).await?;
-    if !files.is_empty() {
+    if !files.is_empty() && !loader.files.options.is_dry_run {
         let files = format_counted(files.len() as u64, "changed file");
         let message =
             format!("deleted {} of {files}", format_counted(deleted_count, "earlier row"));
         planner.executor.notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, message);
     }
-    loader.prepare_commit(planner).await?;
-    loader.report_outcome(planner, count);
+    if let Some(dry_run) = loader.prepare_commit(planner, count).await? {
+        return Ok(dry_run);
+    }
     staged.commit().await?;
+    if let Err(error) = Box::pin(delete_replaced_rejects(planner, &loader)).await {
+        let message =
+            format!("the rejected rows of the earlier versions remain: {}", error.message());
+        planner.executor.notes.add(NoteKind::NotWritten, message);
+    }
     counted(count as i64).map(Planned::from_batch)
 }
 

@@ -1,11 +1,23 @@
 //! The errors and notes about files that are neither new nor loaded as they are.
 
-use swath_common::error::{Error, Place, Result};
+use swath_common::error::{Error, Result};
 use swath_common::notes::{NoteKind, NoteTag, Notes};
 use swath_common::units::format_counted;
 
 use super::new_files::{Change, NewFiles, Original, Status};
 use super::options::{OnChanged, OnDuplicate};
+use crate::planner::bad_files::BadFile;
+
+impl Change {
+    /// What is said of such a file, after its name.
+    pub(super) fn describe(self) -> &'static str {
+        match self {
+            Change::Edited => "has changed since it was loaded",
+            Change::Converted => "may be a converted copy of a loaded file with that name",
+            Change::Rewritten => "was written in place of other files, which may have been loaded",
+        }
+    }
+}
 
 impl NewFiles {
     /// A sentence about the first file that `describe` has one for, with the name of that file.
@@ -23,31 +35,49 @@ impl NewFiles {
         })
     }
 
-    fn describe_changed(&self, is_selected: impl Fn(&str) -> bool) -> Option<(&str, String)> {
-        self.describe_first(|name, idx| match self.statuses[idx] {
-            _ if self.skipped_original(idx).is_some() || !is_selected(name) => None,
-            Status::Changed(Change::Edited) => {
-                Some(format!("{name} has changed since it was loaded"))
-            }
-            Status::Changed(Change::Converted) => {
-                Some(format!("{name} may be a converted copy of a loaded file with that name"))
-            }
-            Status::Changed(Change::Rewritten) => Some(format!(
-                "{name} was written in place of other files, which may have been loaded"
-            )),
+    /// Fails if `describe` says something of any file, which then needs a decision of the user. If
+    /// the load goes on without bad files, those are set aside.
+    pub(super) fn refuse(
+        &self,
+        describe: impl Fn(&str, usize) -> Option<String>,
+        to_error: impl FnOnce(String, &str) -> Error,
+    ) -> Result<()> {
+        if self.bad_files.are_tolerated() {
+            let refused = self.files.iter().enumerate().filter_map(|(idx, listed)| {
+                let reason = format!("it {}", describe(&listed.file.name, idx)?);
+                Some((listed.file.name.clone(), BadFile::from_reason(reason)))
+            });
+            return self.bad_files.add(refused.collect());
+        }
+        match self.describe_first(|name, idx| Some(format!("{name} {}", describe(name, idx)?))) {
+            Some((name, message)) => Err(to_error(message, name)),
+            None => Ok(()),
+        }
+    }
+
+    /// How a file has changed, unless it is skipped as a duplicate.
+    pub(super) fn find_change(&self, idx: usize) -> Option<Change> {
+        match self.statuses[idx] {
+            Status::Changed(change) if self.skipped_original(idx).is_none() => Some(change),
             _ => None,
+        }
+    }
+
+    fn describe_changed(&self, is_selected: impl Fn(&str) -> bool) -> Option<(&str, String)> {
+        self.describe_first(|name, idx| {
+            let change = self.find_change(idx)?;
+            is_selected(name).then(|| format!("{name} {}", change.describe()))
         })
     }
 
     pub(super) fn check_unchanged(&self) -> Result<()> {
-        let changed =
-            self.describe_changed(|_| true).filter(|_| self.options.on_changed == OnChanged::Error);
-        let Some((name, message)) = changed else { return Ok(()) };
-        Err(Error::data(message)
-            .at(Place::file(name))
-            .hint("to ignore such files and any new rows in them, add the option ON_CHANGED 'skip'")
-            .hint("to add all their rows to those that were loaded before: ON_CHANGED 'reload'")
-.hint("to replace their earlier rows, if the table keeps `filename`: ON_CHANGED 'replace'"))
+        if self.options.on_changed != OnChanged::Error {
+            return Ok(());
+        }
+        self.refuse(
+            |_, idx| Some(self.find_change(idx)?.describe().to_string()),
+            |message, file| self.options.statement.changed_error(message, file),
+        )
     }
 
     /// Says of a duplicate what it equals.
@@ -65,9 +95,9 @@ impl NewFiles {
 
     /// Reports the files that are skipped although they were not loaded as they are.
     pub(super) fn report_skipped(&self, notes: &Notes) {
-        let changed =
-            self.describe_changed(|_| true).filter(|_| self.options.on_changed == OnChanged::Skip);
-        if let Some((_, message)) = changed {
+        if self.options.on_changed == OnChanged::Skip
+            && let Some((_, message)) = self.describe_changed(|_| true)
+        {
             notes.add_tagged(NoteKind::Skipped, NoteTag::Routine, format!("{message}; skipped"));
         }
         let duplicates = self.describe_first(|name, idx| {

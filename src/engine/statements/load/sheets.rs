@@ -14,8 +14,8 @@ use swath_storage::load_record::hash;
 use super::ambiguity::sheets_error;
 use super::new_files::NewFiles;
 
-/// Fails if no sheet is chosen, and another one that no load has taken has rows under the header
-/// of the first. It blocks.
+/// Fails if no sheet is chosen, and another one that no load has taken has rows under most of the
+/// header of the first. It blocks.
 pub(super) fn check_sheets(new: &NewFiles, listed: &LoadableFile) -> Result<()> {
     let file = &listed.file;
     if new.format.excel.sheet.is_some() || !is_workbook(file, &new.format) {
@@ -42,7 +42,10 @@ pub(super) fn check_sheets(new: &NewFiles, listed: &LoadableFile) -> Result<()> 
     others.retain(|name| {
         let mut options = new.format.clone();
         options.excel.sheet = Some(SheetChoice::Name(name.clone()));
-        read_header(&options).as_ref() == Some(&header) && !has_no_values(file, &options)
+        let is_alike = |other: BTreeSet<String>| {
+            2 * other.intersection(&header).count() > other.len().max(header.len())
+        };
+        read_header(&options).is_some_and(is_alike) && !has_no_values(file, &options)
     });
     if others.is_empty() { Ok(()) } else { Err(sheets_error(&file.name, &first, &others)) }
 }

@@ -13,7 +13,7 @@ use swath_storage::object_store::is_url;
 use swath_storage::table_format::TableFormat;
 
 use super::query::ambiguous_source;
-use crate::write::load_record::path_of;
+use crate::planner::load_records::path_of;
 
 /// The location that is loaded, and whether the query also reads the target.
 pub(super) fn find_source(

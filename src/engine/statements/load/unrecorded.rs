@@ -3,6 +3,7 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use datafusion::common::ScalarValue;
 use datafusion::datasource::provider_as_source;
@@ -11,9 +12,10 @@ use futures::TryStreamExt;
 use swath_common::error::Result;
 use swath_common::notes::Notes;
 use swath_dataset::Dataset;
+use swath_dataset::listing::LoadableFile;
 use swath_dataset::provider::DatasetTable;
 use swath_sql::ast::ObjectName;
-use swath_storage::load_record::{FileEntry, LoadRecord, Trace};
+use swath_storage::load_record::{Backfill, LoadRecord, Trace};
 
 use super::query::Selection;
 use crate::planner::Planner;
@@ -23,6 +25,10 @@ use crate::statements::find_table::{find_table, has_matching_row};
 #[derive(Default)]
 pub(super) struct UnrecordedRows {
     may_be_from_any_file: bool,
+    /// They may be from any file that is older than this.
+    backfill: Option<Backfill>,
+    /// Set if this load is the first to meet them.
+    pub(super) new_backfill: Option<Backfill>,
     traces: HashSet<Trace>,
 }
 
@@ -33,11 +39,25 @@ impl UnrecordedRows {
         for trace in record.file_traces() {
             traces.remove(&trace);
         }
-        UnrecordedRows { may_be_from_any_file: record.is_incomplete(), traces }
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        UnrecordedRows {
+            may_be_from_any_file: record.is_incomplete(),
+            backfill: record.backfills.iter().max().copied(),
+            new_backfill: record.is_incomplete().then_some(Backfill(now.as_nanos() as u64)),
+            traces,
+        }
     }
 
-    pub(super) fn may_be_from(&self, file: &FileEntry) -> bool {
-        self.may_be_from_any_file || file.traces().iter().any(|it| self.traces.contains(it))
+    pub(super) fn may_be_from(&self, listed: &LoadableFile) -> bool {
+        let modified_ns = listed.file.outermost().identity.modified_ns;
+        self.may_be_from_any_file
+            || self.backfill.is_some_and(|time| u64::try_from(modified_ns).unwrap_or(0) < time.0)
+            || listed.entry.traces().iter().any(|it| self.traces.contains(it))
+    }
+
+    /// Whether the table is known to have been loaded since it got them.
+    pub(super) fn are_settled(&self) -> bool {
+        !self.may_be_from_any_file
     }
 
     /// Leaves only the files with a trace in doubt, if the rows of the target show that they are
@@ -48,8 +68,10 @@ impl UnrecordedRows {
         table: &ObjectName,
         selection: &Selection,
     ) -> Result<()> {
-        if self.may_be_from_any_file {
-            self.may_be_from_any_file = may_overlap(planner, table, selection).await?;
+        let is_open = self.may_be_from_any_file || self.backfill.is_some();
+        if is_open && !may_overlap(planner, table, selection).await? {
+            self.may_be_from_any_file = false;
+            self.backfill = None;
         }
         Ok(())
     }

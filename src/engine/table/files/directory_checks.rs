@@ -47,6 +47,9 @@ pub(super) fn find_obstacle(dataset: &Dataset, directory: &Path) -> Option<Strin
     if let Some(name) = dataset.columns.iter().find_map(|column| column.source_name.as_ref()) {
         return Some(format!("the name of column `{name}` differs from another only by case"));
     }
+    if let Some(column) = dataset.columns.iter().find(|column| !column.stored_names.is_empty()) {
+        return Some(format!("column `{}` is stored under another name", column.name));
+    }
     let is_declared = |name: &str| dataset.options.types.contains_key(&name.to_lowercase());
     let declared: Vec<_> = dataset.columns.iter().filter(|it| is_declared(&it.name)).collect();
     for layout in dataset.distinct_layouts() {

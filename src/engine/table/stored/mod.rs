@@ -87,15 +87,16 @@ fn stage_files(
     (catalog, executor, table): (Arc<Catalog>, Executor, Arc<StoredTable>),
     (files, staged): (&[String], Vec<StagedFile>),
     load: Option<Load>,
-) -> Result<Staged> {
-    let loaded = load.map(|it| it.new_parts(&table.load_record(), PART_LEN_MAX_BYTES));
-    let definition = with_load_record(&table.definition, loaded.transpose()?.iter().flatten());
-    let text = Some(with_data_files(&definition, files));
-    Ok(Staged::new(move || {
+) -> Staged {
+    let files = files.to_vec();
+    Staged::new(move || {
+        let loaded = load.map(|it| it.new_parts(&table.load_record(), PART_LEN_MAX_BYTES));
+        let definition = with_load_record(&table.definition, loaded.transpose()?.iter().flatten());
+        let text = Some(with_data_files(&definition, &files));
         catalog.commit(staged, &executor, |now| {
             Ok(vec![Change { file: now.unchanged(&table)?, text }])
         })
-    }))
+    })
 }
 
 #[async_trait(?Send)]
@@ -143,7 +144,7 @@ impl Appender for CatalogTable {
         let (schema, rows, mut files) = (table.schema()?, rows.boxed_local(), kept.to_vec());
         let staged = write_data_file(&executor, &catalog, &table.name, &schema, rows).await?;
         files.extend(staged.iter().map(|file| file.name().to_string()));
-        stage_files((catalog, executor, table), (&files[..], Vec::from_iter(staged)), load)
+        Ok(stage_files((catalog, executor, table), (&files[..], Vec::from_iter(staged)), load))
     }
 }
 

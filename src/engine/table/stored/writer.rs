@@ -163,6 +163,6 @@ impl ChangeWriter for StoredWriter {
         self.catalog.scan(&self.dataset.schema, &self.files)?;
         let StoredWriter { catalog, table, executor, files, staged, load, .. } = *self;
         let staged = staged.into_iter().map(|(staged, _)| staged).collect();
-        stage_files((catalog, executor, table), (&files[..], staged), load)
+        Ok(stage_files((catalog, executor, table), (&files[..], staged), load))
     }
 }

@@ -113,7 +113,7 @@ impl CsvReader {
             }
         }
         for (issue, column_idx, field) in issues {
-            self.handle_invalid_value(issue, column_idx, field, row)?;
+            self.handle_invalid_value(issue, column_idx, field, row, self.tokenized_len())?;
         }
         Ok(true)
     }

@@ -16,13 +16,15 @@ use crate::csv::reject::{OnError, Reject};
 use crate::csv::tokenizer::Field;
 
 impl CsvReader {
-    /// Applies `on_error` to an invalid value in the record at `position`.
+    /// Applies `on_error` to an invalid value in the record at `position`, whose fields take
+    /// `fields_len` bytes.
     pub(super) fn handle_invalid_value(
         &mut self,
         issue: ValueIssue,
         column_idx: usize,
         field: Field,
         row: usize,
+        fields_len: usize,
     ) -> Result<()> {
         let Column::Field { builder, .. } = &self.columns[column_idx] else { return Ok(()) };
         let spec = builder.spec();
@@ -40,18 +42,40 @@ impl CsvReader {
         if self.input.on_error == OnError::Error {
             return Err(error);
         }
-        self.reject(Reject {
+        let reject = Reject {
             column: Some(spec.name.clone()),
             expected: Some(expected),
             text: Some(text),
-            ..Reject::from_error(&self.input.name, &error)
-        });
-        self.rejected_rows.push(row);
+            ..self.describe_record(&error, fields_len)
+        };
+        if self.rejected_rows.last() != Some(&row) {
+            self.count_rejected(&reject);
+            self.rejected_rows.push(row);
+        }
+        self.request.rejects.push(reject);
         Ok(())
     }
 
-    /// Counts a rejected row in a note and passes it to the collector.
-    fn reject(&self, reject: Reject) {
+    /// Where the last field that the tokenizer has found ends.
+    pub(super) fn tokenized_len(&self) -> usize {
+        self.fields.last().map_or(0, |field| field.end)
+    }
+
+    /// The current record as a reject. It ends with the line on which its known fields do.
+    fn describe_record(&self, error: &Error, fields_len: usize) -> Reject {
+        let record = &self.buffer[self.position..self.filled];
+        let known_len = fields_len.min(record.len());
+        let rest = memchr::memchr(self.input.dialect.newline, &record[known_len..]);
+        let text = &record[..rest.map_or(record.len(), |len| known_len + len)];
+        Reject {
+            byte: Some(self.offset()),
+            row: Some(String::from_utf8_lossy(text).trim_end_matches('\r').to_string()),
+            ..Reject::from_error(&self.input.name, error)
+        }
+    }
+
+    /// Counts a rejected row in a note.
+    fn count_rejected(&self, reject: &Reject) {
         self.request.notes.tally_in_file(
             NoteKind::Rejected,
             &self.input.name,
@@ -59,7 +83,6 @@ impl CsvReader {
             1,
             || format!("line {}: {}", reject.line.unwrap_or(0), reject.reason),
         );
-        self.request.rejects.push(Reject { byte: Some(self.offset()), ..reject });
     }
 
     /// Skips the current record if `on_error` allows it, and otherwise returns the error.
@@ -71,14 +94,9 @@ impl CsvReader {
     }
 
     fn skip_record(&self, error: &Error) -> Result<()> {
-        let record = &self.buffer[self.position..self.filled];
-        let known_len = self.fields.last().map_or(0, |field| field.end).min(record.len());
-        let rest = memchr::memchr(self.input.dialect.newline, &record[known_len..]);
-        let text = &record[..rest.map_or(record.len(), |len| known_len + len)];
-        self.reject(Reject {
-            text: Some(shorten(String::from_utf8_lossy(text).trim_end_matches('\r'))),
-            ..Reject::from_error(&self.input.name, error)
-        });
+        let reject = self.describe_record(error, self.tokenized_len());
+        self.count_rejected(&reject);
+        self.request.rejects.push(Reject { text: reject.row.as_deref().map(shorten), ..reject });
         self.request.rejects.count_rows(1)
     }
 

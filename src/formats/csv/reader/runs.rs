@@ -82,12 +82,15 @@ impl CsvReader {
             self.decode_columns(&buffer[self.scanned.start..self.filled], batch_len, &mut run);
         self.buffer = buffer;
         result?;
+        run.issues.sort_by_key(|(.., record)| *record);
         for (issue, column_idx, field, record) in std::mem::take(&mut run.issues) {
             self.position = self.scanned.record_start(record);
             let start = self.scanned.start + field.start - self.position;
             let end = self.scanned.start + field.end - self.position;
             let row = batch_len + record - first_record;
-            self.handle_invalid_value(issue, column_idx, Field { start, end, ..field }, row)?;
+            let field = Field { start, end, ..field };
+            let fields_len = self.scanned.record_start(record + 1) - self.position - "\n".len();
+            self.handle_invalid_value(issue, column_idx, field, row, fields_len)?;
         }
         self.row_number += records.len() as i64;
         self.scanned.consumed_count = records.end;

@@ -8,7 +8,7 @@ use datafusion::arrow::datatypes::DataType;
 use swath_common::values::parse::DateOrder;
 use swath_storage::load_record::hash;
 
-use super::{Evidence, NumberHints};
+use super::{Ambiguity, Evidence, NumberHints};
 use crate::csv::decode::ColumnSpec;
 
 /// What the files of some loads showed about a column. The bits are a stored format.
@@ -34,6 +34,8 @@ const GROUPS: u32 = 1 << 8;
 const INFERRED: u32 = 1 << 9;
 /// The column of the table was created as VARCHAR for lack of values.
 const UNTYPED: u32 = 1 << 10;
+/// Dates that fit two orders were read in that of earlier files.
+const ASSUMED_ORDER: u32 = 1 << 11;
 /// The first of the bits for the separators of dates.
 const DATE_SEPARATORS_SHIFT: u32 = 12;
 /// The first of the bits for [`DateOrder::ALL`].
@@ -41,6 +43,10 @@ const DATE_ORDERS_SHIFT: u32 = 16;
 
 fn flag_for(pair: u32, decimal: u8) -> u32 {
     pair << u32::from(decimal == b',')
+}
+
+fn flag_for_order(order: DateOrder) -> u32 {
+    1 << (DATE_ORDERS_SHIFT + order as u32)
 }
 
 fn other_decimal(decimal: u8) -> u8 {
@@ -55,6 +61,8 @@ pub enum NotationConflict {
     /// The values have two readings, and earlier files do not decide between them.
     TwoReadings,
     OtherCurrency(String),
+    /// The dates need this order, and loaded ones may have been misread in another.
+    OtherOrder(DateOrder),
 }
 
 impl SeenNotation {
@@ -70,9 +78,11 @@ impl SeenNotation {
         self.has(INFERRED)
     }
 
-    /// Whether some value, of this column or of another, could only have a decimal point.
-    pub fn shows_decimal_point(self) -> bool {
+    /// Whether some value, of this column or of another, could only have a decimal point. Files with
+    /// commas say nothing about new ones with semicolons.
+    pub fn shows_decimal_point(self, new: &Evidence) -> bool {
         self.has(flag_for(PROVEN, b'.') | flag_for(HINTED, b'.'))
+            && (self.has(SEMICOLON_DELIMITED) || !new.numbers.hints.semicolon_delimited)
     }
 
     fn has(self, flags: u32) -> bool {
@@ -89,13 +99,22 @@ impl SeenNotation {
         }
     }
 
-    /// Fails if loaded values were only assumed to have the other decimal separator.
-    fn check_decimal(self, decimal: u8) -> Result<(), NotationConflict> {
+    /// Whether an earlier file had the same delimiter, and so may have had the same writer.
+    fn has_delimiter_of(self, new: NumberHints) -> bool {
+        self.has(SEMICOLON_DELIMITED) && new.semicolon_delimited
+            || self.has(COMMA_DELIMITED) && new.comma_delimited
+            || !new.semicolon_delimited && !new.comma_delimited
+    }
+
+    /// Fails if loaded values were only assumed to have the other decimal separator, and may have
+    /// been written like the new ones.
+    fn check_decimal(self, decimal: u8, new: NumberHints) -> Result<(), NotationConflict> {
         let other = other_decimal(decimal);
-        match self.has(flag_for(ASSUMED, other)) && !self.has(flag_for(PROVEN, other)) {
-            true => Err(NotationConflict::OtherDecimal(decimal)),
-            false => Ok(()),
+        let is_other_writer = self.has(flag_for(PROVEN, other)) && !self.has_delimiter_of(new);
+        if self.has(flag_for(ASSUMED, other)) && !is_other_writer {
+            return Err(NotationConflict::OtherDecimal(decimal));
         }
+        Ok(())
     }
 }
 
@@ -104,7 +123,8 @@ impl Evidence {
     pub fn seen_notation(&self, spec: &ColumnSpec) -> SeenNotation {
         if spec.data_type.is_temporal() && spec.order.first().is_some() {
             let separators = u32::from(self.dates.separators) << DATE_SEPARATORS_SHIFT;
-            let flags = separators | 1 << (DATE_ORDERS_SHIFT + spec.order as u32);
+            let assumed = if self.has_ambiguous_dates() { ASSUMED_ORDER } else { 0 };
+            let flags = separators | assumed | flag_for_order(spec.order);
             return SeenNotation { flags, currency: 0 };
         }
         if !spec.data_type.is_numeric() {
@@ -125,7 +145,28 @@ impl Evidence {
         SeenNotation { flags, currency: numbers.currency().map_or(0, |unit| hash(unit) as u32) }
     }
 
-    /// Adapts a column whose type is given to what earlier loads have seen of it.
+    /// The type of the values that are of the same kind as those of earlier loads, and whether all
+    /// are. Those loads may settle a notation that the values alone leave open.
+    pub fn find_type_like(&self, earlier: &DataType) -> Option<(DataType, bool)> {
+        if earlier.is_numeric() {
+            let mut reading = self.numbers.reading().filter(|it| it.tally.count > 0)?;
+            reading.tally.merge_type(earlier);
+            let are_all = reading.tally.count == self.value_count
+                && !self.may_merge_values()
+                && matches!(
+                    reading.ambiguity,
+                    None | Some(Ambiguity::Separator | Ambiguity::Lookalike)
+                );
+            return Some((reading.tally.data_type(), are_all)).filter(|it| it.0.is_numeric());
+        }
+        if matches!(earlier, DataType::Date32 | DataType::Timestamp(..)) {
+            let reading = self.dates.reading().filter(|it| it.count > 0)?;
+            return Some((reading.data_type, reading.count == self.value_count));
+        }
+        (self.decide().data_type == *earlier).then(|| (earlier.clone(), true))
+    }
+
+    /// Adapts a column to what earlier loads have seen of it.
     pub fn follow_earlier(
         &self,
         earlier: SeenNotation,
@@ -139,16 +180,30 @@ impl Evidence {
                 spec.order = self.earlier_date_order(earlier).unwrap_or(spec.order);
                 Ok(())
             }
+            DataType::Date32 | DataType::Timestamp(..) => self.check_order(earlier, spec.order),
             _ if spec.data_type.is_numeric() => self.follow_earlier_numbers(earlier, spec),
             _ => Ok(()),
         }
+    }
+
+    /// Fails if the dates prove an order, and loaded ones like them were only assumed to have the
+    /// other.
+    fn check_order(&self, earlier: SeenNotation, order: DateOrder) -> Result<(), NotationConflict> {
+        let is_opposite =
+            |other: &DateOrder| other.first().zip(order.first()).is_some_and(|(a, b)| a != b);
+        let opposite = DateOrder::ALL.into_iter().filter(is_opposite).map(flag_for_order).sum();
+        let separators = u32::from(self.dates.separators) << DATE_SEPARATORS_SHIFT;
+        if earlier.has(ASSUMED_ORDER) && earlier.has(opposite) && earlier.has(separators) {
+            return Err(NotationConflict::OtherOrder(order));
+        }
+        Ok(())
     }
 
     fn earlier_date_order(&self, earlier: SeenNotation) -> Option<DateOrder> {
         let reading = self.dates.reading().filter(|reading| reading.order.is_none())?;
         let separators = (earlier.flags >> DATE_SEPARATORS_SHIFT) as u8 & 0b111;
         let mut orders = DateOrder::ALL.into_iter().filter(|order| {
-            earlier.has(1 << (DATE_ORDERS_SHIFT + *order as u32))
+            earlier.has(flag_for_order(*order))
                 && self.dates.count_in(*order) + self.dates.typed_count == reading.count
         });
         let is_alike = (separators | self.dates.separators).count_ones() == 1;
@@ -171,7 +226,7 @@ impl Evidence {
         }
         let is_proven = |decimal| earlier.has(flag_for(PROVEN, decimal));
         if let Some(decimal) = own.proven_decimal() {
-            earlier.check_decimal(decimal)?;
+            earlier.check_decimal(decimal, own.hints)?;
             if is_proven(other_decimal(decimal)) {
                 return Ok(());
             }
@@ -190,7 +245,7 @@ impl Evidence {
             _ => own.hints.decimal_point && !own.hints.decimal_comma,
         };
         let chosen = all.choose_decimal();
-        chosen.map_or(Ok(()), |decimal| earlier.check_decimal(decimal))?;
+        chosen.map_or(Ok(()), |decimal| earlier.check_decimal(decimal, own.hints))?;
         let Some(decimal) = chosen.filter(|decimal| !is_contradicted(decimal)) else {
             let was_decided = own.choose_decimal().is_some() || is_proven(b'.') || is_proven(b',');
             return match own.needs_hints() && was_decided {

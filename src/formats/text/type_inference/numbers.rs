@@ -142,6 +142,15 @@ impl Tally {
         self.scale_max = self.scale_max.max(other.scale_max);
     }
 
+    /// Adds what numbers must have been like to get a type.
+    pub(super) fn merge_type(&mut self, data_type: &DataType) {
+        self.has_non_integer |= !data_type.is_integer();
+        if let DataType::Decimal128(_, scale) = data_type {
+            self.significant_max = self.significant_max.max(DOUBLE_DIGITS_MAX + 1);
+            self.scale_max = self.scale_max.max(u32::try_from(*scale).unwrap_or(0));
+        }
+    }
+
     /// BIGINT, DOUBLE where it is exact enough, DECIMAL where only that is, or else VARCHAR.
     pub(super) fn data_type(&self) -> DataType {
         if !self.has_non_integer {

@@ -1,5 +1,5 @@
-//! The load record: which files COPY INTO has loaded into a target, and how their values were
-//! written.
+//! The load record: which files COPY INTO has loaded into a target, which columns they had, and how
+//! their values were written.
 //!
 //! It is a set of parts. Each part is a prefix and the URL-safe Base64 form of some entries, so
 //! that it can be stored as a name: that of an empty file in a journal, or of a transaction in a
@@ -8,9 +8,14 @@
 //! The hashes and their encoding are a stored format, which `docs/internals/load-record.md`
 //! describes.
 
+mod document;
+mod report;
+mod source_columns;
+
 use std::collections::HashSet;
 use std::fmt::Display;
 use std::hash::Hash;
+use std::sync::{Arc, OnceLock};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -18,13 +23,21 @@ use bytes::{Buf, BufMut};
 use swath_common::error::{Error, ErrorCode, Result};
 use twox_hash::XxHash64;
 
+use self::document::Chunks;
+pub use self::document::Document;
+pub use self::report::{Report, ReportedFile};
+pub use self::source_columns::{SourceColumn, SourceColumns, ValueUses};
+
 /// The prefix of each version of [`FileEntry`], and its length. Each is the start of the next.
 const VERSION_2: (&str, usize) = ("2~", 60);
 const VERSION_3: (&str, usize) = ("3~", 89);
-/// Only the files of partitions need it, so earlier releases can load into the other tables.
+/// Only the files of partitions need it.
 const VERSION_4: (&str, usize) = ("4~", FileEntry::LEN_BYTES);
 const COLUMNS_PREFIX: &str = "2c~";
 const TRACES_PREFIX: &str = "2t~";
+const BACKFILLS_PREFIX: &str = "5b~";
+const SOURCES_PREFIX: &str = "5c~";
+const REPORTS_PREFIX: &str = "5r~";
 
 /// The hash from which all fields of an entry are derived. Shorter fields keep its low bits.
 pub fn hash(bytes: impl AsRef<[u8]>) -> u64 {
@@ -92,6 +105,11 @@ impl FileEntry {
         [self.address, self.origin].map(Trace)
     }
 
+    /// Identifies its source among those of a table: the directory, and the sheet and the range.
+    pub fn source_id(&self) -> u32 {
+        self.source ^ self.sheet_options
+    }
+
     /// The lineage of a file without an earlier version.
     pub fn new_lineage(&self) -> u64 {
         let seed = (u64::from(self.sheet) << 16) | u64::from(self.range);
@@ -145,6 +163,11 @@ impl Trace {
     /// A later load has superseded [`Trace::ANY_FILE`].
     pub const SETTLED: Trace = Trace(1);
 }
+
+/// The time, in nanoseconds since 1970, of a load that found rows of unknown origin in its table.
+/// They may be from any file that is older.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Backfill(pub u64);
 
 /// A kind of entry, with a fixed length.
 trait Entry: Sized {
@@ -259,9 +282,21 @@ impl Entry for Trace {
     }
 }
 
-fn retain_new<E: Copy + Eq + Hash>(entries: &mut Vec<E>, known: &[E]) {
-    let mut seen: HashSet<E> = known.iter().copied().collect();
-    entries.retain(|entry| seen.insert(*entry));
+impl Entry for Backfill {
+    const LEN_BYTES: usize = 8;
+
+    fn write(&self, bytes: &mut Vec<u8>) {
+        bytes.put_u64_le(self.0);
+    }
+
+    fn read(mut bytes: &[u8]) -> Self {
+        Backfill(bytes.get_u64_le())
+    }
+}
+
+fn retain_new<E: Clone + Eq + Hash>(entries: &mut Vec<E>, known: &[E]) {
+    let mut seen: HashSet<E> = known.iter().cloned().collect();
+    entries.retain(|entry| seen.insert(entry.clone()));
 }
 
 fn encode<E: Entry>(prefix: &str, entries: &[E], len_max_bytes: usize) -> Vec<String> {
@@ -298,6 +333,11 @@ pub struct LoadRecord {
     pub addresses: Vec<AddressEntry>,
     pub columns: Vec<ColumnEntry>,
     pub traces: Vec<Trace>,
+    pub backfills: Vec<Backfill>,
+    /// Each is a [`SourceColumns`].
+    pub sources: Vec<Document>,
+    /// Each is a [`Report`].
+    pub reports: Vec<Document>,
 }
 
 impl LoadRecord {
@@ -305,6 +345,8 @@ impl LoadRecord {
     /// When a part is malformed. Ignoring it would load its files again.
     pub fn decode<'a>(parts: impl IntoIterator<Item = &'a String>) -> Result<Self> {
         let mut record = LoadRecord::default();
+        let mut sources = Chunks::default();
+        let mut reports = Chunks::default();
         for part in parts {
             let mut versions = [VERSION_2, VERSION_3, VERSION_4].into_iter();
             let files = versions.find_map(|(prefix, len)| Some((part.strip_prefix(prefix)?, len)));
@@ -314,6 +356,12 @@ impl LoadRecord {
                 decode(text, &mut record.columns)
             } else if let Some(text) = part.strip_prefix(TRACES_PREFIX) {
                 decode(text, &mut record.traces)
+            } else if let Some(text) = part.strip_prefix(BACKFILLS_PREFIX) {
+                decode(text, &mut record.backfills)
+            } else if let Some(text) = part.strip_prefix(SOURCES_PREFIX) {
+                sources.add(text)
+            } else if let Some(text) = part.strip_prefix(REPORTS_PREFIX) {
+                reports.add(text)
             } else {
                 decode(part, &mut record.addresses)
             };
@@ -322,7 +370,7 @@ impl LoadRecord {
                     .with_code(ErrorCode::BadFileFormat)
             })?;
         }
-        Ok(record)
+        Ok(LoadRecord { sources: sources.join(), reports: reports.join(), ..record })
     }
 
     pub fn extend(&mut self, other: &LoadRecord) {
@@ -330,6 +378,9 @@ impl LoadRecord {
         self.addresses.extend(&other.addresses);
         self.columns.extend(&other.columns);
         self.traces.extend(&other.traces);
+        self.backfills.extend(&other.backfills);
+        self.sources.extend_from_slice(&other.sources);
+        self.reports.extend_from_slice(&other.reports);
     }
 
     /// Removes repeated entries, and those that `known` has.
@@ -338,6 +389,9 @@ impl LoadRecord {
         retain_new(&mut self.addresses, &known.addresses);
         retain_new(&mut self.columns, &known.columns);
         retain_new(&mut self.traces, &known.traces);
+        retain_new(&mut self.backfills, &known.backfills);
+        retain_new(&mut self.sources, &known.sources);
+        retain_new(&mut self.reports, &known.reports);
     }
 
     /// The traces of the files that count as loaded.
@@ -366,7 +420,27 @@ impl LoadRecord {
         parts.extend(encode("", &self.addresses, len_max_bytes));
         parts.extend(encode(COLUMNS_PREFIX, &self.columns, len_max_bytes));
         parts.extend(encode(TRACES_PREFIX, &self.traces, len_max_bytes));
+        parts.extend(encode(BACKFILLS_PREFIX, &self.backfills, len_max_bytes));
+        parts.extend(self.sources.iter().flat_map(|it| it.encode(SOURCES_PREFIX, len_max_bytes)));
+        parts.extend(self.reports.iter().flat_map(|it| it.encode(REPORTS_PREFIX, len_max_bytes)));
         parts
+    }
+
+    /// The columns that each load has stored for its source.
+    ///
+    /// # Errors
+    /// When they are damaged.
+    pub fn source_columns(&self) -> Result<Vec<SourceColumns>> {
+        self.sources.iter().map(SourceColumns::from_document).collect()
+    }
+
+    /// Whether both have columns of one source, of which the later would hide the earlier.
+    fn has_other_columns_than(&self, other: &LoadRecord) -> Result<bool> {
+        let others = other.source_columns()?;
+        let conflicts = |one: &SourceColumns| {
+            others.iter().any(|other| one.source == other.source && one.columns != other.columns)
+        };
+        Ok(self.source_columns()?.iter().any(conflicts))
     }
 
     /// The hashes by which a file of this record can be the same as one of another.
@@ -377,17 +451,26 @@ impl LoadRecord {
 }
 
 /// What one commit does to the record.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Load {
     /// The parts of the record when the files were chosen. `None` if `added` replaces the record.
     pub base: Option<HashSet<String>>,
     pub added: LoadRecord,
+    /// The report of a load, which counts its rows. It is set after they are staged.
+    pub report: Arc<OnceLock<Document>>,
     /// Whether the entries come from the tables that a write has read. Its rows do not depend on
     /// `base`, so no other load conflicts with it.
     pub is_inherited: bool,
 }
 
 impl Load {
+    /// All that it adds. It is complete only once the commit has begun.
+    pub fn to_record(&self) -> LoadRecord {
+        let mut record = self.added.clone();
+        record.reports.extend(self.report.get().cloned());
+        record
+    }
+
     /// The parts to add to a record that now has the parts `latest`.
     ///
     /// # Errors
@@ -395,14 +478,17 @@ impl Load {
     /// the first load, which may have chosen other column types.
     pub fn new_parts(&self, latest: &HashSet<String>, len_max_bytes: usize) -> Result<Vec<String>> {
         if let Some(base) = self.base.as_ref().filter(|_| !self.is_inherited) {
-            let meanwhile: HashSet<u64> =
-                LoadRecord::decode(latest.difference(base))?.identities().collect();
+            let other = LoadRecord::decode(latest.difference(base))?;
+            let meanwhile: HashSet<u64> = other.identities().collect();
             let was_overtaken = base.is_empty() && !latest.is_empty();
-            if was_overtaken || self.added.identities().any(|hash| meanwhile.contains(&hash)) {
+            if was_overtaken
+                || self.added.has_other_columns_than(&other)?
+                || self.added.identities().any(|hash| meanwhile.contains(&hash))
+            {
                 return Err(concurrent_load());
             }
         }
-        let parts = self.added.encode(len_max_bytes).into_iter();
+        let parts = self.to_record().encode(len_max_bytes).into_iter();
         Ok(parts.filter(|part| !latest.contains(part)).collect())
     }
 }
