@@ -72,9 +72,9 @@ fn the_manual_lists_every_subcommand() {
 #[test]
 fn the_manual_lists_every_flag() {
     let main = main_command();
+    // The CSV flags are read options, which `docs/reference/options.md` lists.
     let is_csv = |flag: &&Arg| flag.get_help_heading() == Some(CSV);
     check_section(PAGE, "flags", &flag_table(main.get_arguments().filter(|flag| !is_csv(flag))));
-    check_section(PAGE, "csv-flags", &flag_table(main.get_arguments().filter(is_csv)));
     let all = subcommands();
     let with_flags = |is_in_section: fn(&str) -> bool| {
         let commands = all.iter().filter(|command| is_in_section(command.get_name()));
