@@ -12,7 +12,7 @@ from .windows import window_call
 
 # No join of large tables is generated that is estimated to have more rows.
 JOIN_ROWS_MAX = 250_000
-# Up to this LIMIT, docs/reference/queries.md says which rows and groups a query without a total order returns.
+# Up to this LIMIT, docs/reference/select.md says which rows and groups a query without a total order returns.
 HEAD_ROWS_MAX = 100_000
 
 
