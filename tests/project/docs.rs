@@ -27,7 +27,8 @@ fn pages_in(directory: &str) -> Vec<PathBuf> {
 
 fn pages() -> Vec<PathBuf> {
     let directories = ["docs", "docs/guide", "docs/reference"];
-    directories.into_iter().flat_map(pages_in).chain(["README.md".into()]).collect()
+    let readmes = ["README.md", "queries/README.md"].map(PathBuf::from);
+    directories.into_iter().flat_map(pages_in).chain(readmes).collect()
 }
 
 /// The info string and the content of each fenced block.
