@@ -1,5 +1,5 @@
-//! `swath ./sales`: the locations among the arguments become temporary views. So do the entries of
-//! a directory of different tables, and the sheets of a workbook.
+//! `swath ./sales`: the locations among the arguments get names. So do the tables in a directory or
+//! a database, and the sheets of a workbook.
 
 use std::collections::HashSet;
 use std::io::Read;
@@ -10,16 +10,16 @@ use swath_common::error::{Error, ErrorKind, Result, nearest};
 use swath_common::notes::NoteTag;
 use swath_common::platform::paths::canonicalize;
 use swath_common::units::quote_literal;
+use swath_dataset::discovery::{free_name, is_dataset};
 use swath_engine::Session;
 use swath_formats::compression::Compression;
 use swath_formats::source_file::SourceFile;
 use swath_formats::{InputFormat, database_error, sqlite};
-use swath_sql::locations::export::{LOAD_SCRIPT, SCHEMA_SCRIPT};
 use swath_sql::locations::sources::stem;
 use swath_storage::object_store::is_url;
 
 use crate::console::{Interrupt, Report, Settings, query_with_notes, query_with_progress};
-use crate::shell::{self, OpenedTable, Part, PartKind, to_identifier};
+use crate::shell::{self, OpenedTable, to_identifier};
 use crate::subcommands;
 
 /// More are most likely a pattern that the system shell has expanded.
@@ -58,7 +58,7 @@ fn is_mistyped(word: &str) -> bool {
 fn input_format(location: &str) -> Option<InputFormat> {
     let lower = location.to_lowercase();
     let (_, extension) = Compression::strip_extension(&lower).rsplit_once('.')?;
-    InputFormat::all().find(|format| format.reader().extensions().contains(&extension))
+    InputFormat::for_extension(extension)
 }
 
 /// Creates a view of each location, named after it.
@@ -75,96 +75,82 @@ pub(super) fn open(
         return Err(Error::usage(format!("cannot open more than {COUNT_MAX} locations"))
             .hint("to read many files as one table, quote their pattern: swath 'data/*.csv'"));
     }
-    let opener = Opener { session, report: &settings.report, interrupt };
     // The names of the locations themselves are chosen before those of any parts.
-    let opened = locations.iter().map(|location| opener.open_whole(location));
-    let mut tables: Vec<OpenedTable> = opened.collect::<Result<_>>()?;
-    let mut taken: HashSet<String> = HashSet::new();
-    if tables.iter().any(|table| !table.parts.is_empty()) {
-        taken.extend(session.table_names().iter().map(|name| name.to_lowercase()));
+    let mut names: Vec<String> = Vec::new();
+    for location in locations {
+        names.push(choose_name(location, &[session.table_names(), names.clone()].concat()));
     }
-    for part in tables.iter_mut().flat_map(|table| &mut table.parts) {
-        let name = free_name(&part.name, |name| !taken.contains(name));
-        session.add_implicit_view(&name, &format!("SELECT * FROM {}", part.source))?;
-        part.name = name.clone();
-        taken.insert(name);
-    }
-    Ok(tables)
+    let opener = Opener { session, report: &settings.report, interrupt, names: &names };
+    let open = |(location, name): (&String, &String)| {
+        Ok(OpenedTable { name: name.clone(), parts: opener.open(location, name)? })
+    };
+    locations.iter().zip(&names).map(open).collect()
 }
 
 struct Opener<'a> {
     session: &'a Session,
     report: &'a Report,
     interrupt: &'a Interrupt,
+    /// Those of all locations.
+    names: &'a [String],
 }
 
 impl Opener<'_> {
-    /// Creates the view of a whole location, and finds its parts.
-    fn open_whole(&self, path: &str) -> Result<OpenedTable> {
+    /// Gives a location its name, and returns those of its parts.
+    fn open(&self, path: &str, name: &str) -> Result<Vec<String>> {
         check_not_database(path, self.session)?;
-        let name = choose_name(path, &self.session.table_names());
-        let location = quote_literal(path);
-        let parts = self.find_database_tables(path)?;
+        let is_directory =
+            self.session.sandbox().allows(Path::new(path)) && Path::new(path).is_dir();
+        let is_dataset = is_directory && is_dataset(Path::new(path), self.session.sandbox());
+        let open_directory = || self.session.open_directory(path, name, self.names);
+        let parts =
+            if is_directory && !is_dataset { open_directory() } else { self.open_database(path)? };
         if !parts.is_empty() {
-            return Ok(OpenedTable { name, location, parts, failure: None });
+            return Ok(parts);
         }
-        let sql = format!("CREATE TEMP VIEW {} AS FROM {location}", to_identifier(&name));
+        let view = to_identifier(name);
+        let sql = format!("CREATE TEMP VIEW {view} AS FROM {}", quote_literal(path));
         let created = query_with_notes(self.session, &sql, self.report, self.interrupt);
-        let mut table = OpenedTable { name, location, parts: Vec::new(), failure: None };
         match created.map_err(Error::without_place) {
-            Ok((_, notes)) if !notes.tagged(&NoteTag::Unrelated).is_empty() => {
-                table.parts = several(self.find_entries(path));
-            }
-            Ok(_) => table.parts = self.find_sheets(path)?,
-            Err(error) if !is_like_path(path) && !Path::new(path).exists() => {
-                return Err(as_invalid_statement(&error));
-            }
-            Err(error) => {
-                table.parts = several(self.find_entries(path));
-                if table.parts.is_empty() || error.kind() == ErrorKind::Interrupted {
-                    return Err(error);
+            // It has other tables beside the files of a dataset.
+            Ok((_, notes)) if is_dataset && !notes.tagged(&NoteTag::Unrelated).is_empty() => {
+                self.session.query(&format!("DROP VIEW {view}"))?;
+                let parts = open_directory();
+                if parts.is_empty() {
+                    self.session.query(&sql)?;
                 }
-                // A statement that reads the whole gets the error.
-                let whole = format!("SELECT * FROM {}", table.location);
-                self.session.add_implicit_view(&table.name, &whole)?;
-                table.failure = Some(error);
+                Ok(parts)
             }
+            Ok(_) => self.open_sheets(path),
+            Err(error) if !is_like_path(path) && !Path::new(path).exists() => {
+                Err(as_invalid_statement(&error))
+            }
+            Err(error) if is_dataset && error.kind() != ErrorKind::Interrupted => {
+                Some(open_directory()).filter(|parts| !parts.is_empty()).ok_or(error)
+            }
+            Err(error) => Err(error),
         }
-        Ok(table)
     }
 
-    /// The tables in a directory.
-    fn find_entries(&self, path: &str) -> Vec<Part> {
-        let Ok(directory) = std::path::absolute(path) else { return Vec::new() };
-        let entries = self.session.tables_in(&directory).into_iter().filter_map(|(name, path)| {
-            Some(Part { name, source: quote_literal(path.to_str()?), kind: PartKind::Entry })
-        });
-        entries.collect()
-    }
-
-    /// The tables of an SQLite file or of an export. The location as a whole is none.
-    fn find_database_tables(&self, path: &str) -> Result<Vec<Part>> {
+    /// Opens the tables of an SQLite file. The file as a whole is none.
+    fn open_database(&self, path: &str) -> Result<Vec<String>> {
         let Ok(absolute) = std::path::absolute(path) else { return Ok(Vec::new()) };
         let Ok(metadata) = absolute.metadata() else { return Ok(Vec::new()) };
-        if [LOAD_SCRIPT, SCHEMA_SCRIPT].iter().all(|name| absolute.join(name).is_file()) {
-            return Ok(self.find_entries(path));
-        }
         let location = quote_literal(&absolute.to_string_lossy());
         let file =
             Arc::new(SourceFile::within(self.session.sandbox().clone(), path, absolute, &metadata));
         if !metadata.is_file() || !sqlite::is_local_database(&file) {
             return Ok(Vec::new());
         }
-        let parts = sqlite::list_tables(&file)?.into_iter().map(|table| Part {
-            name: table.name.to_lowercase(),
-            source: format!("sqlite_scan({location}, {})", quote_literal(&table.name)),
-            kind: PartKind::DatabaseTable,
+        let tables = sqlite::list_tables(&file)?.into_iter().map(|table| {
+            let call = format!("sqlite_scan({location}, {})", quote_literal(&table.name));
+            (table.name, call)
         });
-        Ok(parts.collect())
+        self.add_parts(tables)
     }
 
-    /// The sheets of a workbook, if several are visible and have values.
-    fn find_sheets(&self, path: &str) -> Result<Vec<Part>> {
+    /// Opens the sheets of a workbook, if several are visible and have values.
+    fn open_sheets(&self, path: &str) -> Result<Vec<String>> {
         let is_workbook = input_format(path) == Some(InputFormat::Excel);
         let (true, Ok(path)) =
             (is_workbook && Path::new(path).is_file(), std::path::absolute(path))
@@ -175,34 +161,39 @@ impl Opener<'_> {
         let sql = format!("SELECT name FROM sheets({location}) WHERE visible AND has_values");
         let sheets = query_with_progress(self.session, &sql, self.report, self.interrupt)
             .map_err(Error::without_place)?;
-        let parts = sheets.deserialize::<(String,)>()?.into_iter().map(|(sheet,)| Part {
-            name: easy_to_type(&sheet).to_lowercase(),
-            source: format!("read_xlsx({location}, sheet => {})", quote_literal(&sheet)),
-            kind: PartKind::Sheet,
+        if sheets.row_count() < 2 {
+            return Ok(Vec::new());
+        }
+        let sheets = sheets.deserialize::<(String,)>()?.into_iter().map(|(sheet,)| {
+            let call = format!("read_xlsx({location}, sheet => {})", quote_literal(&sheet));
+            (easy_to_type(&sheet), call)
         });
-        Ok(several(parts.collect()))
+        self.add_parts(sheets)
     }
-}
 
-fn several(parts: Vec<Part>) -> Vec<Part> {
-    if parts.len() > 1 { parts } else { Vec::new() }
+    /// Gives each call its name, or one like it that is free, and returns those.
+    fn add_parts(&self, parts: impl Iterator<Item = (String, String)>) -> Result<Vec<String>> {
+        let taken = self.session.table_names().into_iter().chain(self.names.iter().cloned());
+        let mut taken: HashSet<String> = taken.map(|name| name.to_lowercase()).collect();
+        let add = |(name, call): (String, String)| {
+            let name = free_name([name.to_lowercase()], |name| !taken.contains(name));
+            self.session.add_implicit_view(&name, &format!("SELECT * FROM {call}"))?;
+            taken.insert(name.clone());
+            Ok(name)
+        };
+        parts.map(add).collect()
+    }
 }
 
 /// A name for a location: `model_output` for `hub/model-output`.
 fn choose_name(location: &str, taken: &[String]) -> String {
     let resolved = Path::new(location).file_name().is_none().then(|| canonicalize(location).ok());
     let base = stem(resolved.flatten().as_deref().and_then(Path::to_str).unwrap_or(location));
-    free_name(&easy_to_type(&base), |name| !taken.iter().any(|it| it.eq_ignore_ascii_case(name)))
+    free_name([easy_to_type(&base)], |name| !taken.iter().any(|it| it.eq_ignore_ascii_case(name)))
 }
 
 fn easy_to_type(name: &str) -> String {
     name.replace(|letter: char| !letter.is_alphanumeric(), "_")
-}
-
-/// The first of `base`, `base_2` and so on that is free.
-fn free_name(base: &str, is_free: impl Fn(&String) -> bool) -> String {
-    let numbered = (2..).map(|number| format!("{base}_{number}"));
-    std::iter::once(base.to_string()).chain(numbered).find(is_free).unwrap_or_default()
 }
 
 /// Fails for `swath sales.duckdb`, which is how other programs open a database.

@@ -171,7 +171,10 @@ impl Task {
         };
         match self {
             Task::Sniff(_) => expansion.format = Some(OutputFormat::Line),
-            Task::Check(_) => expansion.generated.fails_with_rows = true,
+            Task::Check(_) => {
+                expansion.generated.is_check = true;
+                expansion.generated.fails_with_rows = true;
+            }
             Task::Diff(diff) => {
                 expansion.generated.is_diff = true;
                 expansion.generated.fails_with_rows = diff.exit_code;

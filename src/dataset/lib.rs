@@ -13,6 +13,7 @@ pub mod cache;
 pub mod columns;
 #[cfg(feature = "delta")]
 pub mod delta;
+pub mod discovery;
 #[cfg(feature = "iceberg")]
 pub(crate) mod iceberg;
 pub mod inspect;

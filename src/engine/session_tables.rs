@@ -13,7 +13,7 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::values::canonical_nan::one_nan;
 use swath_functions::registry::FunctionDoc;
 use swath_sql::ast::Query;
-use swath_sql::locations::view_location::{find_location, only_table};
+use swath_sql::locations::view_location::{find_location, only_source, only_table};
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::prepare::PreparedAction;
 
@@ -23,6 +23,7 @@ use super::catalog::stored::Catalog;
 use super::compact::{CompactOptions, CompactReport, compact};
 use super::planner::statement::{OutcomeKind, Statement};
 use super::runtime::handle::Handle;
+use super::runtime::table_directory::TableDirectory;
 use super::session::Session;
 
 /// A table of batches from a program. Like the readers of files, it returns only the canonical NaN.
@@ -55,10 +56,13 @@ impl Session {
         self.catalog.data_paths(|_| true)
     }
 
-    /// The entries with data in a directory, by the table names that a server would give them.
+    /// Makes the tables in a directory available, and returns their names, those with the most
+    /// files first. `name` stands for the whole directory, and `taken` are kept for other tables.
+    /// Nothing happens if it is just one table without keys in the names of its files.
     #[doc(hidden)]
-    pub fn tables_in(&self, directory: &Path) -> Vec<(String, PathBuf)> {
-        self.catalog.tables_in(directory).into_iter().collect()
+    pub fn open_directory(&self, path: &str, name: &str, taken: &[String]) -> Vec<String> {
+        let directory = TableDirectory::opened(path, name, Arc::clone(&self.opener.layouts));
+        self.catalog.open_directory(directory, taken)
     }
 
     /// Gives a query a name that any table or view of the user hides. Nothing is read yet.
@@ -80,6 +84,27 @@ impl Session {
             let view = self.catalog.find_view(key)?;
             (!view.is_materialized).then_some(view.query)
         })
+    }
+
+    /// If a table with this lower-case name is nothing but a location or the call of a reader: that
+    /// as SQL, and its arguments.
+    #[doc(hidden)]
+    pub fn whole_source(&self, name: &str) -> Option<(String, String)> {
+        let view = self.catalog.find_view(name).filter(|view| !view.is_materialized)?;
+        let (function, args) = only_source(&view.query)?;
+        Some(match args {
+            None => (function.to_string(), function.to_string()),
+            Some(args) => {
+                let arguments = Vec::from_iter(args.iter().map(ToString::to_string)).join(", ");
+                (format!("{function}({arguments})"), arguments)
+            }
+        })
+    }
+
+    /// The note that a statement gets when it reads the table with this lower-case name.
+    #[doc(hidden)]
+    pub fn table_note(&self, name: &str) -> Option<String> {
+        self.catalog.find_view(name)?.note
     }
 
     /// The names of all tables and views, sorted.

@@ -101,9 +101,20 @@ impl InputFormat {
         found.map(|(format, ..)| *format)
     }
 
-    /// Whether some format has this extension, given in lower case and without the dot.
+    /// The format that has this extension, given in lower case and without the dot.
+    pub fn for_extension(extension: &str) -> Option<Self> {
+        Self::all().find(|format| format.reader().extensions().contains(&extension))
+    }
+
+    /// Whether some format has such an extension.
     pub fn is_known_extension(extension: &str) -> bool {
-        Self::all().any(|format| format.reader().extensions().contains(&extension))
+        Self::for_extension(extension).is_some()
+    }
+
+    /// The table function that reads it.
+    pub fn function_name(self) -> &'static str {
+        let found = FORMATS.iter().find(|(format, ..)| *format == self);
+        found.expect("every variant has a line in FORMATS").1
     }
 
     /// The implementation of the format.

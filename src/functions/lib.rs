@@ -80,6 +80,7 @@ use datetime::to_timestamp;
 use json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT};
 use json::{contains, strict};
 use list::{higher_order, range, set_ops};
+pub use math::random::draw as draw_random;
 use math::{bit_count, checked_arithmetic, finite, random, range_check, round, shift_right};
 use operators::{cast_to_bigint_if, is_integer_decimal};
 use registry::{Property, has_property};

@@ -87,6 +87,8 @@ pub struct FileOptions {
     pub bloom_filters: Vec<String>,
     /// Whether Parquet column statistics are omitted.
     pub no_statistics: bool,
+    /// The keys and values that a Parquet footer gets besides its own.
+    pub metadata: std::collections::BTreeMap<String, String>,
     /// Types that Parquet keeps in nanoseconds, even if the first rows fit microseconds.
     #[serde(with = "swath_common::arrow_serde")]
     pub nanosecond_types: Vec<DataType>,
@@ -580,6 +582,11 @@ fn parquet_properties(options: &FileOptions, schema: &SchemaRef) -> io::Result<W
     }
     if options.no_statistics {
         builder = builder.set_statistics_enabled(EnabledStatistics::None);
+    }
+    if !options.metadata.is_empty() {
+        let pairs = options.metadata.clone().into_iter();
+        let pairs = pairs.map(|(key, value)| parquet::file::metadata::KeyValue::new(key, value));
+        builder = builder.set_key_value_metadata(Some(pairs.collect()));
     }
     for name in &options.bloom_filters {
         let mut leaves = ArrowSchemaConverter::new().convert(schema)?.columns().to_vec();

@@ -38,4 +38,4 @@ pub use self::partition::writer::{
 };
 pub use self::terminal::draw::truncate_end;
 pub use self::terminal::line::text_lines;
-pub use self::terminal::table::{Table, TableOptions, TableStyle};
+pub use self::terminal::table::{Table, TableContent, TableOptions, TableStyle};

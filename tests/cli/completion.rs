@@ -40,6 +40,7 @@ fn candidates_depend_on_the_cursor_position() {
     assert_eq!(offered("SELECT * FROM 'testdata/traps/zer|"), ["testdata/traps/zeros.csv'"]);
     assert_eq!(offered("SELECT * FROM 'testdata/tra|"), ["testdata/traps/"]);
     assert_eq!(offered("SELECT * FROM ze|"), ["zeros"]);
+    assert_eq!(offered("SELECT i|")[0], "id");
     assert_eq!(offered("SELECT * FROM read_c|"), ["read_csv('"]);
     assert_eq!(offered("SELECT l_sh| FROM 'testdata/tpch/lineitem.csv'").len(), 3);
     // Functions are not offered when a column matches.

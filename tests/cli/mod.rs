@@ -9,6 +9,7 @@ mod duckdb_habits;
 mod first_steps;
 mod job_log;
 pub(crate) mod one_shot;
+mod opened_directories;
 mod runner;
 #[cfg(unix)]
 mod screens;

@@ -13,7 +13,7 @@ use crate::support::scratch_copy;
 
 const SIZES: [(usize, usize); 2] = [(80, 24), (160, 50)];
 
-const FILES: [(&str, &str); 9] = [
+const FILES: [(&str, &str); 15] = [
     ("jan.csv", "id,day,amount\n1,2024-01-05,10.50\n2,2024-01-19,20.25\n"),
     ("feb.csv", "id,day,amount\n2,2024-01-19,21.00\n3,2024-02-02,7.75\n"),
     ("deliveries.csv", "id,quantity,day\n1,5,2024-01-01\n2,6\n3,7,2024-01-03,x\n"),
@@ -23,13 +23,21 @@ const FILES: [(&str, &str); 9] = [
     ("gaps.csv", "id,depth\n1,4.5\n2,NA\n3,7.25\n"),
     ("shop/orders.csv", "order_id,customer_id,amount,day\n1,1,10,2024-01-01\n2,2,20,2024-01-02\n"),
     ("shop/customers.csv", "customer_id,name,city,country\n1,first,Oslo,NO\n2,second,Rome,IT\n"),
+    ("club/matches_2023.csv", "winner,loser,minutes\n7,8,90\n"),
+    ("club/matches_2024.csv", "winner,loser,minutes\n7,8,60\n8,7,75\n"),
+    ("club/matches_2025.csv", "error,message\n404,gone\n"),
+    ("club/players.csv", "id,name,born\n7,Ada,1990\n8,Bo,1995\n"),
+    ("days/01-30-2024.csv", "Country/Region,Cases\nPeru,1\nChad\nMali\n"),
+    ("days/01-31-2024.csv", "Country_Region,Cases\nPeru,2\nChad,0\nMali\n"),
 ];
 
 /// Runs commands in a directory with [`FILES`] and `sales`, and compares what each terminal shows.
 fn check(name: &str, commands: &[&[&str]]) {
     for (width, height) in SIZES {
         let dir = tempfile::tempdir().expect("a directory");
-        fs::create_dir(dir.path().join("shop")).expect("a directory");
+        for directory in ["club", "days", "shop"] {
+            fs::create_dir(dir.path().join(directory)).expect("a directory");
+        }
         for (file, text) in FILES {
             fs::write(dir.path().join(file), text).expect("written");
         }
@@ -108,6 +116,21 @@ fn each_subcommand_has_its_own_help() {
 #[test]
 fn locations_are_described() {
     check("locations", &[&["sales", "-c", ";"], &["shop", "-c", ";"], &["sale"], &["jam.csv"]]);
+}
+
+#[test]
+fn looking_around_fits_one_screen() {
+    let names = "SELECT printf('measure_%02d', range) AS name, range AS value FROM range(50)";
+    let create = format!("CREATE TABLE wide AS PIVOT ({names}) ON name USING max(value);");
+    check(
+        "looking",
+        &[
+            &["club", "-c", ";"],
+            &["days", "-c", ";"],
+            &["check", "days"],
+            &["club", "-c", &create, "-c", ".tables", "-c", "DESCRIBE wide; SUMMARIZE wide"],
+        ],
+    );
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! The option `rename` gives the same table for every format.
+//! The option `rename`, and names that differ only in punctuation, give the same table for every
+//! format.
 
 use swath::Engine;
 
@@ -46,5 +47,27 @@ fn files_with_different_names_for_a_column_are_one_table() {
             let both = format!("FROM {function}('{root}', rename => {{'a': 'b'}})");
             assert!(query(&both).expect_err(&both).message().contains("has both"), "{both}");
         }
+    }
+}
+
+#[test]
+fn names_that_differ_in_punctuation_are_one_column_unless_they_meet() {
+    for extension in ["csv", "json", "parquet", "arrow"] {
+        let dir = tempfile::tempdir().expect("a directory");
+        let root = with_slashes(dir.path());
+        let engine = Engine::open().expect("an engine");
+        let query = |sql: &str| crate::slt::rows(&engine.query(sql).expect(sql)).concat().join(" ");
+        let write = |idx: usize, columns: &str| {
+            query(&format!("COPY (SELECT {idx} AS id, {columns}) TO '{root}/{idx}.{extension}'"))
+        };
+        let select = |columns: &str| query(&format!("SELECT {columns} FROM '{root}' ORDER BY id"));
+        write(1, "'a' AS \"Last Update\"");
+        write(2, "'b' AS last_update");
+        assert_eq!(select("*"), "1 a 2 b", "{extension}");
+        assert_eq!(select("last_update"), "a b", "{extension}");
+        assert_eq!(select("\"Last Update\""), "a b", "{extension}");
+        assert_eq!(select("\"Last Update\", last_update"), "a NULL NULL b", "{extension}");
+        write(3, "'c' AS \"Last Update\", 'd' AS last_update");
+        assert_eq!(select("last_update"), "NULL b d", "{extension}");
     }
 }

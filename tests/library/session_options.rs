@@ -109,6 +109,59 @@ fn the_entries_of_a_directory_are_tables() {
 }
 
 #[test]
+fn a_series_of_files_is_listed_in_their_place() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let write = |name: &str, text: &str| fs::write(dir.path().join(name), text).expect("written");
+    write("sales_2023.csv", "amount\n1\n");
+    write("stores.csv", "city\nOslo\n");
+    let engine = Engine::builder().table_directory(dir.path()).build().expect("an engine");
+    let session = engine.default_session();
+    assert_eq!(session.table_names(), ["sales_2023", "stores"]);
+    write("sales_2024.csv", "amount\n2\n");
+    assert_eq!(session.table_names(), ["sales", "stores"]);
+    let query = |sql: &str| rows(&session.query(sql).expect(sql));
+    assert_eq!(query("FROM sales WHERE year = 2024"), [["2", "2024"]]);
+    assert_eq!(query("FROM sales_2023"), [["1"]]);
+}
+
+#[test]
+fn only_a_program_that_shares_its_environment_has_getenv() {
+    let sql = "SELECT getenv('CARGO_PKG_NAME'), getenv('SWATH_NOT_SET')";
+    let sharing = || Engine::builder().credentials_from_env();
+    let engine = sharing().build().expect("an engine");
+    let name = std::env::var("CARGO_PKG_NAME").unwrap_or_default();
+    assert_eq!(rows(&engine.query(sql).expect("allowed"))[0][0], name);
+    let confined =
+        sharing().roots(&["testdata".into()]).expect("roots").build().expect("an engine");
+    let restricted = engine.session_with(SessionOptions::default().restricted(true));
+    let plain = Engine::open().expect("an engine");
+    for session in [confined.default_session(), &restricted, plain.default_session()] {
+        for sql in [
+            sql,
+            "FROM read_csv(getenv('HOME'))",
+            "SET VARIABLE home = getenv('HOME'); SELECT $home",
+        ] {
+            assert_eq!(code(session, sql), ErrorCode::InsufficientPrivilege, "{sql}");
+        }
+    }
+}
+
+#[test]
+fn setseed_repeats_the_numbers_of_its_own_session() {
+    let engine = Engine::open().expect("an engine");
+    let draw = "SELECT range, random() FROM range(300000) ORDER BY random() LIMIT 3";
+    let run = |session: &Session, sql: &str| rows(&session.query(sql).expect(sql));
+    let seeded = |seed: &str| run(&engine.session(), &format!("SELECT setseed({seed}); {draw}"));
+    assert_eq!(seeded("0.5"), seeded("0.5"));
+    assert_ne!(seeded("0.5"), seeded("-0.5"));
+    assert_ne!(run(&engine.session(), draw), run(&engine.session(), draw));
+    let session = engine.session();
+    run(&session, "SELECT setseed(0.5)");
+    assert_ne!(run(&session, draw), run(&session, draw));
+    assert_eq!(code(&session, "SELECT setseed(2)"), ErrorCode::InvalidParameterValue);
+}
+
+#[test]
 fn standard_settings_keep_the_restrictions() {
     let engine = Engine::open().expect("an engine");
     let session = engine.session_with(SessionOptions::default().restricted(true).read_only(true));

@@ -195,3 +195,14 @@ fn a_renamed_header_continues_its_column() {
         Gives(VALUES, "2, 3"),
     ]);
 }
+
+#[test]
+fn a_header_that_is_respelled_on_a_later_day_is_the_same_column() {
+    check(&[
+        Write("raw/a.csv", "id,Country/Region\n1,Peru\n"),
+        Run(LOAD),
+        Write("raw/b.csv", "id,Country_Region\n2,Chad\n"),
+        Run(LOAD),
+        Gives(ROWS, "1 Peru, 2 Chad"),
+    ]);
+}

@@ -191,8 +191,7 @@ fn the_library_reads_no_environment_and_no_terminal() {
         // Needed for COPY .. TO '/dev/stdout'.
         let is_named = path.ends_with("common/platform/files.rs");
         // Needed for `EngineBuilder::credentials_from_env`.
-        let opt_in_files =
-            ["connect/environment.rs", "network/key.rs", "platform/user_directories.rs"];
+        let opt_in_files = ["environment.rs", "network/key.rs", "platform/user_directories.rs"];
         let is_opt_in = opt_in_files.iter().any(|file| path.ends_with(file));
         for forbidden in ["std::env::var", "io::stdin()", "io::stdout()", "is_terminal", "println!"]
         {

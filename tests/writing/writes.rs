@@ -118,6 +118,33 @@ fn files_do_not_depend_on_the_number_of_threads() {
 }
 
 #[test]
+fn each_parquet_file_gets_the_given_metadata() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().display();
+    let engine = Engine::open().expect("opens");
+    let copy = |target: &str, pairs: &str| {
+        let rows = "SELECT range AS k, 1 AS v FROM range(2)";
+        engine.query(&format!("COPY ({rows}) TO '{path}/{target} KV_METADATA {pairs})"))
+    };
+    for target in ["one.parquet' (", "parts' (PARTITION_BY k,"] {
+        copy(target, "{source: 'shop', 'Run No': 7}").expect("copies");
+    }
+    let stored = format!(
+        "SELECT key::VARCHAR, value::VARCHAR, count(*) FROM parquet_kv_metadata('{path}') \
+         WHERE key::VARCHAR IN ('source', 'Run No') GROUP BY ALL ORDER BY ALL"
+    );
+    let stored = crate::slt::rows(&engine.query(&stored).expect("reads"));
+    assert_eq!(stored, [["Run No", "7", "3"], ["source", "shop", "3"]]);
+    for (target, pairs) in [
+        ("a.csv' (", "{a: 'b'}"),
+        ("a.parquet' (", "'a'"),
+        ("a.parquet' (", "{'ARROW:schema': 'b'}"),
+    ] {
+        copy(target, pairs).expect_err(pairs);
+    }
+}
+
+#[test]
 fn order_file_sizes_and_statistics_follow_the_options() {
     let dir = tempfile::tempdir().expect("dir");
     let target = dir.path().join("t");

@@ -8,6 +8,7 @@ pub(crate) mod chart;
 mod debug_build;
 mod diff_counts;
 mod explain_html;
+mod findings;
 pub(crate) mod inspect_queries;
 mod interrupt;
 mod last_result;

@@ -6,9 +6,13 @@ use std::io::{self, Write};
 use std::process::{Child, Command, Stdio};
 
 use crossterm::event::{self, Event, KeyCode, KeyEventKind, KeyModifiers};
+use swath_output::{OutputFormat, TableOptions};
 
 use super::platform::process::shell_command;
 use super::platform::terminal;
+
+/// The first version of `less` that can keep the first lines on the screen.
+const LESS_WITH_HEADER: u32 = 608;
 
 /// The size of the terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,6 +71,8 @@ pub(super) struct Paged {
     screen: Screen,
     /// Whether long lines may be wrapped.
     wraps: bool,
+    /// How many of the first lines are repeated on each page.
+    header_height: usize,
     buffer: Vec<u8>,
     line_count: usize,
     /// The number of characters in the current line so far.
@@ -89,6 +95,9 @@ struct BuiltinPager {
     height: usize,
     line_count: usize,
     has_quit: bool,
+    /// The lines that start each page, as far as they have been written.
+    header: Vec<u8>,
+    header_height: usize,
 }
 
 impl BuiltinPager {
@@ -99,16 +108,24 @@ impl BuiltinPager {
                 self.line_count = 0;
                 write!(out, "-- more (Space: page, Enter: line, q: quit) --")?;
                 out.flush()?;
-                match read_key()? {
-                    KeyCode::Char('q') | KeyCode::Esc => self.has_quit = true,
-                    KeyCode::Enter => self.line_count = self.height.saturating_sub(2),
-                    _ => {}
-                }
+                let key = read_key()?;
                 // Erase the prompt, so that the next line replaces it.
                 write!(out, "\r\x1b[K")?;
+                match key {
+                    KeyCode::Char('q') | KeyCode::Esc => self.has_quit = true,
+                    KeyCode::Enter => self.line_count = self.height.saturating_sub(2),
+                    _ if 2 * self.header_height < self.height => {
+                        out.write_all(&self.header)?;
+                        self.line_count = self.header_height;
+                    }
+                    _ => {}
+                }
             }
             if self.has_quit {
                 return Ok(());
+            }
+            if self.header.iter().filter(|byte| **byte == b'\n').count() < self.header_height {
+                self.header.extend_from_slice(line);
             }
             out.write_all(line)?;
             self.line_count += usize::from(line.ends_with(b"\n"));
@@ -136,8 +153,20 @@ fn read_key() -> io::Result<KeyCode> {
 
 impl Paged {
     pub(super) fn new(screen: Screen, wraps: bool) -> Self {
-        let (buffer, state) = (Vec::new(), PagerState::Undecided);
-        Paged { screen, wraps, buffer, line_count: 0, line_len: 0, is_in_escape: false, state }
+        let (header_height, buffer, line_count, line_len, is_in_escape) = Default::default();
+        let state = PagerState::Undecided;
+        Paged { screen, wraps, header_height, buffer, line_count, line_len, is_in_escape, state }
+    }
+
+    pub(super) fn for_rows(screen: Screen, format: OutputFormat, table: &TableOptions) -> Self {
+        let mut paged = Paged::new(screen, false);
+        // The names, the types and a rule, below the top of any box.
+        paged.header_height = match format {
+            OutputFormat::Table if table.header => 3,
+            OutputFormat::Box if table.header => 4,
+            _ => 0,
+        };
+        paged
     }
 
     /// Adds `bytes` to the line counts, and returns whether the output no longer fits on the screen
@@ -189,8 +218,15 @@ impl Write for Paged {
         if matches!(self.state, PagerState::Undecided) && self.is_too_large(bytes) {
             // A dumb terminal cannot erase the prompt, so its output is never paused.
             let height = if is_dumb() { usize::MAX } else { self.screen.height };
-            let pager = BuiltinPager { height, line_count: 0, has_quit: false };
-            let external = if self.screen.is_confined { None } else { spawn_pager() };
+            let header_height = self.header_height;
+            let pager = BuiltinPager {
+                height,
+                line_count: 0,
+                has_quit: false,
+                header: Vec::new(),
+                header_height,
+            };
+            let external = if self.screen.is_confined { None } else { spawn_pager(header_height) };
             self.state = external.map_or(PagerState::Builtin(pager), PagerState::External);
             let buffer = std::mem::take(&mut self.buffer);
             match &mut self.state {
@@ -228,7 +264,7 @@ impl Drop for Paged {
 }
 
 /// Starts the user's pager, or else `less` or `more`. Returns `None` if there is none.
-fn spawn_pager() -> Option<Child> {
+fn spawn_pager(header_height: usize) -> Option<Child> {
     let mut lines = ["SWATH_PAGER", "PAGER"].iter().filter_map(|name| std::env::var(name).ok());
     let chosen = lines.find(|line| line.split_whitespace().next().is_some_and(is_program));
     let mut command = match chosen {
@@ -237,9 +273,18 @@ fn spawn_pager() -> Option<Child> {
     };
     if std::env::var_os("LESS").is_none() {
         // Truncate long lines instead of wrapping them, and keep colors.
-        command.env("LESS", "-SRX");
+        let mut options = "-SRX".to_string();
+        if header_height > 0 && find_less_version() >= Some(LESS_WITH_HEADER) {
+            options += &format!(" --header={header_height}");
+        }
+        command.env("LESS", options);
     }
     command.stdin(Stdio::piped()).spawn().ok()
+}
+
+fn find_less_version() -> Option<u32> {
+    let printed = Command::new("less").arg("--version").output().ok()?.stdout;
+    String::from_utf8_lossy(&printed).strip_prefix("less ")?.get(..3)?.parse().ok()
 }
 
 /// Whether a program exists. A shell would report a missing one only after the result has been

@@ -25,6 +25,7 @@ use super::agent::{self, Preview};
 use super::chart::{self, Chart, Request};
 use super::diff_counts::DiffCounts;
 use super::explain_html::render_stage_page;
+use super::findings::Findings;
 use super::interrupt::Interrupt;
 use super::last_result::LastResult;
 use super::pager::{Paged, Screen};
@@ -50,6 +51,8 @@ pub(crate) struct StatementRunner<'a> {
     pub last_result: Option<&'a RefCell<LastResult>>,
     /// Whether the rows are those of `diff`, and get a note that counts them.
     pub is_diff: bool,
+    /// Whether the rows are those of `check`, which a terminal gets as sentences.
+    pub is_check: bool,
     /// Whether the user is at the prompt, and can type `.last`.
     pub is_interactive: bool,
 }
@@ -315,7 +318,8 @@ impl StatementRunner<'_> {
             }
             Destination::Pipe(pipe) => work(pipe.stdin()),
             Destination::Screen(screen) => {
-                let mut paged = Paged::new(screen, false);
+                let format = self.format.unwrap_or(OutputFormat::Table);
+                let mut paged = Paged::for_rows(screen, format, &self.table);
                 let result = work(Box::new(&mut paged))?;
                 paged.finish().map_err(write_failure)?;
                 Ok(result)
@@ -465,7 +469,12 @@ impl StatementRunner<'_> {
         bar: &Bar,
     ) -> Result<u64, Failure> {
         let mut table = Table::new(answer.schema(), TableOptions { style, ..self.table.clone() });
-        let row_count = self.write_rows(Box::new(&mut table), answer, OutputFormat::Table)?;
+        let mut findings = (self.is_check && self.format.is_none()).then(Findings::default);
+        let writer: Box<dyn RowWriter> = match &mut findings {
+            Some(findings) => Box::new(findings),
+            None => Box::new(&mut table),
+        };
+        let row_count = self.write_rows(writer, answer, OutputFormat::Table)?;
         bar.hide();
         if self.is_interactive {
             let is_kept = self.last_result.is_some_and(|kept| kept.borrow().rows().is_ok());
@@ -475,8 +484,9 @@ impl StatementRunner<'_> {
                 "To see all, end the query with | less -S"
             });
         }
+        let text = findings.map_or_else(|| table.to_string(), |it| it.format(&table.options));
         let mut out = io::stdout().lock();
-        write!(out, "{table}").and_then(|()| out.flush()).map_err(write_failure)?;
+        write!(out, "{text}").and_then(|()| out.flush()).map_err(write_failure)?;
         Ok(row_count)
     }
 
@@ -636,7 +646,7 @@ pub(crate) fn show_rows(
     };
     let written = match screen {
         Some(screen) if !format.is_binary() => {
-            let mut paged = Paged::new(screen, false);
+            let mut paged = Paged::for_rows(screen, format, table);
             write(Box::new(&mut paged)).and_then(|()| paged.finish())
         }
         _ => write(Box::new(io::stdout())),

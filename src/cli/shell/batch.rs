@@ -39,6 +39,7 @@ pub(crate) struct Generated {
     /// A line above the result of each, if they have one.
     pub titles: Vec<String>,
     pub is_diff: bool,
+    pub is_check: bool,
     /// Whether each row is a finding that makes the run fail.
     pub fails_with_rows: bool,
 }
@@ -304,6 +305,7 @@ impl Shell<'_> {
                     .filter(|_| idx == last_with_result.unwrap_or(steps.len() - 1)),
                 is_hidden: hides_counts && statement.gives_count(),
                 is_diff: is_generated && batch.generated.is_diff,
+                is_check: is_generated && batch.generated.is_check,
             };
             let fails = is_generated && batch.generated.fails_with_rows;
             let mut result = self.run_next(statement, role);

@@ -8,7 +8,10 @@ use rustyline::completion::{Completer, Pair, longest_common_prefix};
 use rustyline::highlight::{CmdKind, Highlighter};
 use rustyline::hint::{Hint, Hinter};
 use rustyline::validate::{ValidationContext, ValidationResult, Validator};
-use rustyline::{Context, Helper, Result};
+use rustyline::{
+    Cmd, ConditionalEventHandler, Context, Event, EventContext, EventHandler, Helper, InputMode,
+    RepeatCount, Result,
+};
 use swath_common::terminal::is_control;
 use unicode_width::UnicodeWidthStr;
 
@@ -33,9 +36,36 @@ impl EditorHelper {
 
 impl Validator for EditorHelper {
     fn validate(&self, context: &mut ValidationContext<'_>) -> Result<ValidationResult> {
-        let text = context.input();
-        let complete = is_command(expand_bare_word(text.trim())) || is_complete_input(text);
-        Ok(if complete { ValidationResult::Valid(None) } else { ValidationResult::Incomplete })
+        let is_valid = can_run(context.input());
+        Ok(if is_valid { ValidationResult::Valid(None) } else { ValidationResult::Incomplete })
+    }
+}
+
+fn can_run(text: &str) -> bool {
+    is_command(expand_bare_word(text.trim())) || is_complete_input(text)
+}
+
+/// What Enter does: the next line of a statement starts below its first one, after the prompt.
+pub(super) fn indent_under(prompt: &str) -> EventHandler {
+    EventHandler::Conditional(Box::new(Indenter(format!("\n{}", " ".repeat(prompt.width())))))
+}
+
+struct Indenter(String);
+
+impl ConditionalEventHandler for Indenter {
+    fn handle(
+        &self,
+        _: &Event,
+        _: RepeatCount,
+        _: bool,
+        context: &EventContext<'_>,
+    ) -> Option<Cmd> {
+        // The spaces would become part of a string or a quoted name.
+        let before = tokenize(&context.line()[..context.pos()]);
+        let is_in_quotes = before.last().is_some_and(|token| token.kind == Kind::Unclosed);
+        let is_inserting = context.input_mode() == InputMode::Insert;
+        (is_inserting && !is_in_quotes && !can_run(context.line()))
+            .then(|| Cmd::Insert(1, self.0.clone()))
     }
 }
 
@@ -91,8 +121,9 @@ impl Hinter for EditorHelper {
 
     /// Shows a hint on an empty continuation line. Without colors it would look like typed text.
     fn hint(&self, line: &str, position: usize, _context: &Context<'_>) -> Option<Reminder> {
-        let is_continuation =
-            position == line.len() && line.ends_with('\n') && !is_complete_input(line);
+        let is_continuation = position == line.len()
+            && line.trim_end_matches(' ').ends_with('\n')
+            && !is_complete_input(line);
         let open = tokenize(line).pop().filter(|token| token.kind == Kind::Unclosed);
         let text = match open.map(|token| &line[token.range]) {
             Some(open) => {

@@ -13,6 +13,8 @@ mod lexer;
 mod overview;
 mod result_file;
 mod script;
+mod table_files;
+mod table_list;
 
 use std::cell::RefCell;
 use std::io::IsTerminal;
@@ -25,12 +27,12 @@ use lexer::Terminator;
 use rustyline::config::Configurer;
 use rustyline::error::ReadlineError;
 use rustyline::history::FileHistory;
-use rustyline::{CompletionType, Config, EditMode, Editor};
+use rustyline::{CompletionType, Config, EditMode, Editor, KeyCode, KeyEvent, Modifiers};
 use swath_common::error::{Error, ErrorKind, Place, Result};
 use swath_common::notes::Note;
 use swath_common::terminal::is_control;
 use swath_engine::{OutcomeKind, Session, Statement};
-use swath_output::{OutputFormat, TableOptions};
+use swath_output::{OutputFormat, TableContent, TableOptions};
 
 pub(crate) use self::batch::{Batch, Generated, run_scripts, without_statement};
 use self::command::Outcome;
@@ -39,8 +41,8 @@ use self::complete::Completion;
 pub use self::complete::{KEYWORDS, completions};
 use self::highlight::Palette;
 use self::history::FuzzyHistory;
-use self::input::EditorHelper;
-pub(crate) use self::overview::{OpenedTable, Part, PartKind, to_identifier};
+use self::input::{EditorHelper, indent_under};
+pub(crate) use self::overview::{OpenedTable, to_identifier};
 pub(crate) use self::result_file::ResultFile;
 use crate::console::{
     Destination, Failure, Interrupt, LastResult, OpenTransaction, Pipe, RunSummary, Screen,
@@ -48,8 +50,8 @@ use crate::console::{
 };
 
 const HISTORY_LEN_MAX: usize = 10_000;
-/// A description of tables or settings is useful only in full, so it may exceed the screen.
-const DESCRIPTION_ROWS_MAX: usize = 200;
+/// A list of tables or settings is useful only in full, so it may exceed the screen.
+const SHOW_ROWS_MAX: usize = 200;
 /// The table name of the last result.
 const LAST: &str = "_";
 
@@ -131,7 +133,9 @@ pub(crate) fn run(
             Outcome::Edit(text) => text,
             Outcome::Continue => String::new(),
         };
-        match editor.readline_with_initial(&prompt(&shell.session), (&initial, "")) {
+        let prompt = prompt(&shell.session);
+        editor.bind_sequence(KeyEvent(KeyCode::Enter, Modifiers::NONE), indent_under(&prompt));
+        match editor.readline_with_initial(&prompt, (&initial, "")) {
             Ok(line) => {
                 if line.trim().is_empty() {
                     continue;
@@ -246,6 +250,7 @@ struct StatementRole<'a> {
     /// Whether its rows are discarded instead of going to stdout.
     is_hidden: bool,
     is_diff: bool,
+    is_check: bool,
 }
 
 impl Output {
@@ -364,7 +369,11 @@ impl<'a> Shell<'a> {
 
     /// Runs statements, and returns whether all succeeded.
     fn run_sql(&mut self, text: &str) -> bool {
-        self.run_each(text, |shell, it| shell.run_next(it, StatementRole::default()).map(drop))
+        self.run_sql_as(text, StatementRole::default())
+    }
+
+    fn run_sql_as(&mut self, text: &str, role: StatementRole<'_>) -> bool {
+        self.run_each(text, |shell, it| shell.run_next(it, role).map(drop))
     }
 
     /// Runs statements, and sends each result to a command.
@@ -449,9 +458,14 @@ impl<'a> Shell<'a> {
         let mut table = self.settings.table.clone();
         table.width = self.width_max.or_else(|| table.width.and(terminal_width()));
         table.height = table.height.and(Screen::from_terminal()).map(Screen::result_height);
-        if table.height.is_some() && statement.is_description() {
+        if table.height.is_some() && statement.is_show() {
             table.height = None;
-            table.rows_max = DESCRIPTION_ROWS_MAX;
+            table.rows_max = SHOW_ROWS_MAX;
+        }
+        if statement.is_describe() {
+            table.content = TableContent::Columns;
+        } else if statement.is_summary() {
+            table.content = TableContent::Summary;
         }
         table
     }
@@ -499,6 +513,7 @@ impl<'a> Shell<'a> {
             stage_page: role.stage_page,
             last_result: (self.has_commands && has_rows).then_some(&self.last_result),
             is_diff: role.is_diff,
+            is_check: role.is_check,
             is_interactive: self.is_interactive,
         };
         let result = job.run(statement, &self.settings.report, self.interrupt);

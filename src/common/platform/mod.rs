@@ -5,6 +5,7 @@
 pub mod access;
 #[cfg(not(any(target_os = "macos", windows)))]
 mod cgroup;
+pub mod environment;
 pub mod files;
 pub mod identity;
 pub mod locks;

@@ -5,6 +5,7 @@ pub mod earlier_loads;
 pub(crate) mod encoded_fields;
 pub mod field_text;
 pub mod logical_types;
+pub(crate) mod name_variants;
 pub(crate) mod null_columns;
 pub(crate) mod renames;
 pub mod stray_value;

@@ -1,32 +1,40 @@
-//! The option `rename`: columns that files call by different names are one column.
+//! Columns that files call by different names are one column: by the option `rename`, or because
+//! the names are [variants](super::name_variants) of each other.
 //!
 //! Schemas are merged from copies of the layouts that have the new names. Scans use the original
 //! layouts, and find a column by its [`ColumnSpec::stored_names`].
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use swath_common::error::{Error, ErrorCode, Place, Result};
-use swath_common::notes::{NoteKind, Notes};
+use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use swath_formats::FileLayout;
 use swath_formats::csv::decode::ColumnSpec;
 
+use super::name_variants::{Variant, find_variants};
 use crate::options::ReadOptions;
 
-/// The layouts of a dataset to which the option applies.
+/// The layouts of a dataset in which a name changes.
 #[derive(Default)]
 pub(crate) struct RenamedLayouts {
     /// By the address of the original.
     layouts: HashMap<*const FileLayout, Option<FileLayout>>,
     /// For each lower-case name of the dataset, those that the files have for it.
     stored_names: BTreeMap<String, BTreeSet<String>>,
+    variants: BTreeMap<String, Variant>,
 }
 
 impl RenamedLayouts {
     /// # Errors
     /// When a file has two columns that would get one name.
-    pub(crate) fn new(files: &[(&str, &FileLayout)], options: &ReadOptions) -> Result<Self> {
-        let mut renamed = RenamedLayouts::default();
-        if options.renames.is_empty() {
+    pub(crate) fn new(
+        files: &[(&str, &FileLayout)],
+        options: &ReadOptions,
+        mentioned: &HashSet<String>,
+    ) -> Result<Self> {
+        let variants = find_variants(files, options, mentioned);
+        let mut renamed = RenamedLayouts { variants, ..RenamedLayouts::default() };
+        if options.renames.is_empty() && renamed.variants.is_empty() {
             return Ok(renamed);
         }
         for (file, layout) in files {
@@ -46,6 +54,7 @@ impl RenamedLayouts {
         for (position, column) in layout.columns.iter().enumerate() {
             let old = column.name.to_lowercase();
             let new = options.renames.get(&old).unwrap_or(&column.name);
+            let new = self.variants.get(&new.to_lowercase()).map_or(new, |it| &it.kept);
             // The objects of one JSON file may well differ in their keys.
             if let Some(other) = old_names.insert(new.to_lowercase(), column.name.clone())
                 && other.to_lowercase() != old
@@ -85,6 +94,15 @@ impl RenamedLayouts {
             {
                 column.stored_names = stored.iter().cloned().collect();
             }
+        }
+    }
+
+    pub(crate) fn report_variants(&self, notes: &Notes) {
+        for Variant { written, kept } in self.variants.values() {
+            let message =
+                format!("read `{written}` as `{kept}`, which differs only in punctuation");
+            let note = FileNote::tagged(NoteKind::Renamed, NoteTag::Routine, message);
+            notes.add_file_note(&note.about([kept.as_str()]));
         }
     }
 

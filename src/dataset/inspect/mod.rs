@@ -100,7 +100,8 @@ impl Dataset {
                 Error::data("no files to read").with_code(ErrorCode::UndefinedFile)
             }));
         }
-        let renamed = RenamedLayouts::new(&readable, options)?;
+        let renamed = RenamedLayouts::new(&readable, options, request.mentioned)?;
+        renamed.report_variants(notes);
         let readable = renamed.apply(&readable);
         if seen.iter().all(|is_seen| *is_seen) {
             renamed.report_unused(options, notes);

@@ -72,6 +72,12 @@ impl Sample {
         (Sample { depths, is_quick, allows_provisional, compares_files }, seen)
     }
 
+    /// For the names of the columns of all files.
+    pub(crate) fn heads(file_count: usize) -> Self {
+        let depths = vec![Depth::Head; file_count];
+        Sample { depths, is_quick: true, allows_provisional: true, compares_files: false }
+    }
+
     pub(crate) fn depth(&self, idx: usize) -> Depth {
         self.depths[idx]
     }

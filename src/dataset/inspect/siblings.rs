@@ -25,6 +25,7 @@ use super::remote_inspection::named_format;
 use super::sample::Sample;
 use crate::cache::layout_cache::{Digest, Layouts, digest};
 use crate::cache::layout_pools::{Pool, PoolKey, Pools};
+use crate::columns::name_variants::has_variants;
 use crate::{OpenRequest, REQUESTS_MAX, in_parallel};
 
 /// This many files have layouts of their own at a time.
@@ -50,6 +51,8 @@ pub(crate) fn inspect_files(
         && seen.iter().all(|is_seen| *is_seen)
         && !files.is_empty()
         && let Some(layout) = known.sample_json(files, sample.depth(0))
+        // It does not tell whether two variants of a name are in one file.
+        && !has_variants(&layout)
     {
         return vec![Ok(layout); files.len()];
     }

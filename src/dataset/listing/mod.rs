@@ -26,7 +26,7 @@ mod remote_writes;
 mod repeatable;
 mod seen;
 mod select;
-mod skip;
+pub(crate) mod skip;
 mod spark_log;
 mod suggest;
 mod tables;

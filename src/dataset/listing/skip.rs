@@ -91,7 +91,7 @@ impl SkipReason {
 
 /// What the name of a file says about it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(crate) enum Verdict {
     Read,
     Skip(SkipReason),
     /// Both side files and data have such names, so the other files decide.
@@ -142,7 +142,7 @@ pub(super) fn file_name(path: &str) -> &str {
 }
 
 /// The extension of a file in lower case, ignoring that of its compression. It may be empty.
-pub(super) fn extension(path: &str) -> String {
+pub(crate) fn extension(path: &str) -> String {
     split_name(&file_name(path).to_lowercase()).1.to_string()
 }
 
@@ -151,9 +151,14 @@ fn split_name(lower: &str) -> (&str, &str) {
     name.rsplit_once('.').unwrap_or((name, ""))
 }
 
+/// Whether a lower-case extension is one of text data that no format claims.
+pub(crate) fn is_text(extension: &str) -> bool {
+    is_in(TEXT, extension)
+}
+
 /// Whether a name contains the extension of a data file, as `a.csv` and `a.csv.1` do.
 pub(super) fn has_data_extension(path: &str) -> bool {
-    let is_data = |part: &str| InputFormat::is_known_extension(part) || is_in(TEXT, part);
+    let is_data = |part: &str| InputFormat::is_known_extension(part) || is_text(part);
     is_archive_name(path) || file_name(path).to_lowercase().split('.').skip(1).any(is_data)
 }
 
@@ -163,7 +168,7 @@ pub fn is_hidden(name: &str) -> bool {
 }
 
 /// Whether a directory that is found in another one is hidden or still being written.
-pub(super) fn is_skipped_directory(name: &str) -> bool {
+pub(crate) fn is_skipped_directory(name: &str) -> bool {
     let is_unfinished = |(_, end): (&str, &str)| is_in(UNFINISHED, &end.to_lowercase());
     is_hidden(name) || !name.contains('=') && name.rsplit_once('.').is_some_and(is_unfinished)
 }
@@ -218,7 +223,7 @@ pub(super) fn classify_match(name: &str, glob: &str) -> Verdict {
 }
 
 /// Judges a file by its name, apart from whether that is hidden.
-pub(super) fn classify(name: &str) -> Verdict {
+pub(crate) fn classify(name: &str) -> Verdict {
     let lower = name.to_lowercase();
     let (stem, extension) = split_name(&lower);
     let uncompressed = Compression::strip_extension(&lower);

@@ -16,11 +16,11 @@ pub mod compared;
 pub(crate) mod conflict;
 mod earlier;
 mod missing;
-mod names;
+pub(crate) mod names;
 mod nested_json;
 mod notations;
 mod null_words;
-mod unrelated;
+pub(crate) mod unrelated;
 pub(crate) mod widen;
 
 use std::collections::{BTreeMap, HashMap, HashSet};

@@ -110,7 +110,7 @@ pub(super) fn match_columns(
     Ok(columns)
 }
 
-pub(super) fn have_same_names(one: &FileLayout, other: &FileLayout) -> bool {
+pub(crate) fn have_same_names(one: &FileLayout, other: &FileLayout) -> bool {
     one.columns.len() == other.columns.len()
         && one.columns.iter().zip(&other.columns).all(|(one, other)| one.name == other.name)
 }
@@ -168,7 +168,7 @@ fn report_spellings(name: &str, sources: &[Source], files: &Files<'_>, notes: &N
     let Some(pair) = sources.windows(2).find(|pair| pair[0].file == pair[1].file) else { return };
     let (file, [one, other]) =
         (files[pair[0].file].0, [0, 1].map(|idx| &pair[idx].column(files).name));
-    // The option `rename` has given them one name.
+    // They have been renamed to one name.
     if one == other {
         return;
     }

@@ -11,11 +11,12 @@ use swath_common::units::quote_literal;
 use swath_formats::{FileColumn, FileLayout, Found};
 
 use super::names::{Files, have_same_names};
+use crate::columns::name_variants::comparable_name;
 
 /// The comparison is quadratic. So many schemas come from sparse records, not from tables.
 const SCHEMAS_MAX: usize = 256;
 
-type Names = BTreeSet<String>;
+pub(crate) type Names = BTreeSet<String>;
 
 /// A sentence that names two files whose schemas no chain connects, if there are any.
 pub(super) fn describe_unrelated(files: &Files<'_>) -> Option<String> {
@@ -48,11 +49,16 @@ pub(super) fn describe_unrelated(files: &Files<'_>) -> Option<String> {
 
 /// The names that a file gives its columns, or the numbered ones if it gives none.
 fn compared_names(layout: &FileLayout) -> Names {
+    let given = given_names(layout);
+    if given.is_empty() { layout.columns.iter().map(|it| it.name.clone()).collect() } else { given }
+}
+
+/// The comparable forms of the names that a file gives its columns.
+pub(crate) fn given_names(layout: &FileLayout) -> Names {
     let is_numbered =
         |name: &String| name.strip_prefix("column").is_some_and(|it| it.parse::<u32>().is_ok());
-    let names = layout.columns.iter().map(|column| column.name.to_lowercase());
-    let (numbered, given): (Names, Names) = names.partition(is_numbered);
-    if given.is_empty() { numbered } else { given }
+    let names = layout.columns.iter().map(|column| comparable_name(&column.name));
+    names.filter(|name| !is_numbered(name)).collect()
 }
 
 /// CSV files that have as many columns, but not the same header.
@@ -123,7 +129,7 @@ fn find_parts<'a>(files: &Files<'a>) -> Option<Parts<'a>> {
 }
 
 /// Whether they share most columns of one, or half of the columns of both.
-fn are_similar(one: &Names, other: &Names) -> bool {
+pub(crate) fn are_similar(one: &Names, other: &Names) -> bool {
     let shared = one.intersection(other).count();
     2 * shared > one.len().min(other.len()) || 2 * shared >= one.len().max(other.len())
 }

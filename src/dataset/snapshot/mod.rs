@@ -11,7 +11,7 @@ pub(crate) mod data_files;
 pub(crate) mod duplicates;
 pub(crate) mod equal_files;
 pub mod fingerprint;
-mod series;
+pub(crate) mod series;
 pub mod subset;
 #[cfg(any(feature = "delta", feature = "iceberg"))]
 pub mod table_log;

@@ -64,12 +64,14 @@ fn has_added_suffix(one: &str, other: &str) -> bool {
     !continues_word && !continues_number && !long[short.len()..].contains('/')
 }
 
+/// Whether a lower-case word is a month or a weekday, or the start of one.
+pub(crate) fn is_calendar_word(word: &str) -> bool {
+    word.len() >= ABBREVIATION_LEN && CALENDAR_WORDS.split(' ').any(|name| name.starts_with(word))
+}
+
 /// The words of a path. Single letters, months and weekdays are empty.
 fn fixed_words(path: &str) -> Vec<String> {
-    let is_counter = |word: &str| {
-        let is_abbreviated = |name: &str| word.len() >= ABBREVIATION_LEN && name.starts_with(word);
-        word.len() == 1 || CALENDAR_WORDS.split(' ').any(is_abbreviated)
-    };
+    let is_counter = |word: &str| word.len() == 1 || is_calendar_word(word);
     let stem = strip_extensions(path).to_lowercase();
     let words = stem.split(|it: char| !it.is_alphabetic()).filter(|word| !word.is_empty());
     words.map(|word| if is_counter(word) { String::new() } else { word.to_string() }).collect()

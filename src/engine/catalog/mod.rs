@@ -3,6 +3,7 @@
 mod committed_view;
 pub(super) mod ddl;
 pub(super) mod definitions;
+mod directory_entries;
 pub(super) mod directory_tables;
 pub(super) mod listing;
 pub(super) mod logical_types;
@@ -13,6 +14,7 @@ pub(super) mod reads;
 mod saved_objects;
 pub(super) mod schema;
 pub(super) mod schemas;
+pub(super) mod seeded_random;
 pub(super) mod sequences;
 pub(super) mod session_catalog;
 pub(super) mod shared;

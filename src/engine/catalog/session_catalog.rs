@@ -3,30 +3,34 @@
 //! `names` resolves names in it, and `stored` adds the objects that it shares with others.
 
 use std::collections::{BTreeMap, HashMap};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use datafusion::catalog::SchemaProvider;
 use datafusion::prelude::SessionContext;
 use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::units::format_bytes;
-use swath_sql::ast::{Expr as SqlExpr, ObjectName, Query};
+use swath_dataset::listing::StorageContext;
+use swath_sql::ast::{Expr as SqlExpr, ObjectName, Query, build};
 use swath_sql::locations::relative::BaseDirectory;
 use swath_sql::macros::{Macro, Macros, variable_value};
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::prepare::{Prepared, PreparedAction};
+use swath_sql::statement::table_names::location_name;
 use swath_sql::statement::transaction::IsolationLevel;
 use swath_storage::sandbox::Sandbox;
 
+use super::directory_tables::ImplicitTables;
 use super::names::{DATAFUSION_CATALOG, DEFAULT_SCHEMA};
 use super::schema::SessionSchema;
+use super::seeded_random::RandomSequence;
 use super::shared::SessionFunctions;
 use super::stored::Catalog;
 use super::transaction::Transaction;
 use crate::runtime::session_runtime::SessionRuntime;
 use crate::runtime::shared::Inner;
+use crate::runtime::table_directory::TableDirectory;
 
 /// Applies to restricted sessions.
 ///
@@ -45,8 +49,8 @@ pub(crate) struct SessionCatalog {
     search_path: Mutex<Vec<String>>,
     /// Views by lower-case name: their locations are opened anew by each statement.
     pub(super) views: Mutex<BTreeMap<String, View>>,
-    /// Views that any other table of their name hides, like the entries of `table_directory`.
-    pub(super) implicit_views: Mutex<BTreeMap<String, View>>,
+    /// The tables that any other table of their name hides.
+    pub(super) implicit: Mutex<ImplicitTables>,
     macros: Mutex<Macros>,
     /// Prepared statements by lower-case name.
     prepared: Mutex<HashMap<String, Prepared>>,
@@ -58,8 +62,12 @@ pub(crate) struct SessionCatalog {
     pub(crate) default_level: Mutex<IsolationLevel>,
     pub(super) functions: Mutex<SessionFunctions>,
     has_udfs: AtomicBool,
-    table_directory: Option<PathBuf>,
-    sandbox: Sandbox,
+    pub(super) served_directory: Option<Arc<TableDirectory>>,
+    /// Those of the engine, with which directories are searched.
+    pub(super) storage: StorageContext,
+    pub(super) thread_count: usize,
+    /// Set once the session has called `setseed`.
+    pub(super) random_sequence: OnceLock<Arc<RandomSequence>>,
 }
 
 /// The definition of a view. Each statement that reads it expands its macros and variables.
@@ -79,6 +87,10 @@ pub(crate) struct View {
     pub(crate) search_path: Vec<String>,
     /// The macros and types that it was created with, for when they are dropped.
     pub(crate) macros: Macros,
+    /// The directory after which it is named, if it is a series of files. Writes go there.
+    pub(crate) directory: Option<String>,
+    /// What a statement that reads it must be told.
+    pub(crate) note: Option<String>,
 }
 
 impl View {
@@ -93,6 +105,16 @@ impl View {
             base,
             search_path,
             macros,
+            directory: None,
+            note: None,
+        }
+    }
+
+    /// The same, but a series of files is the whole of its directory.
+    pub(crate) fn into_writable(self) -> Self {
+        match self.directory {
+            Some(location) => View::new(build::select_table(location_name(location)), false),
+            None => self,
         }
     }
 
@@ -114,7 +136,7 @@ impl SessionCatalog {
             schemas: Mutex::default(),
             search_path: Mutex::default(),
             views: Mutex::default(),
-            implicit_views: Mutex::default(),
+            implicit: Mutex::default(),
             macros: Mutex::default(),
             prepared: Mutex::default(),
             indexed_files: Mutex::default(),
@@ -122,8 +144,10 @@ impl SessionCatalog {
             default_level: Mutex::default(),
             functions: Mutex::default(),
             has_udfs: AtomicBool::new(false),
-            table_directory: engine.options.table_directory.clone(),
-            sandbox: engine.options.storage.sandbox.clone(),
+            served_directory: engine.options.table_directory.clone(),
+            storage: engine.options.storage.clone(),
+            thread_count: engine.options.thread_count(),
+            random_sequence: OnceLock::new(),
         };
         catalog.add_schema(DEFAULT_SCHEMA, schema);
         if let Some(persistent) = persistent {
@@ -141,13 +165,8 @@ impl SessionCatalog {
         &self.schema
     }
 
-    /// The directory whose entries are tables.
-    pub(crate) fn table_directory(&self) -> Option<&Path> {
-        self.table_directory.as_deref()
-    }
-
     pub(crate) fn sandbox(&self) -> &Sandbox {
-        &self.sandbox
+        &self.storage.sandbox
     }
 
     /// Whether the program has registered UDFs.

@@ -34,7 +34,7 @@ use crate::runtime::shared::Inner;
 
 #[derive(Default)]
 pub(crate) struct DatasetOpener {
-    layouts: Arc<LayoutCache>,
+    pub(crate) layouts: Arc<LayoutCache>,
     /// Values that did not fit, by location. A type stays widened once it had to be.
     mismatches: Mutex<HashMap<String, Vec<ObservedMismatch>>>,
     /// The locations in which a sample has missed the encoding or the escape of a file.

@@ -2,6 +2,7 @@
 //! tables.
 
 use std::cell::OnceCell;
+use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use datafusion::arrow::datatypes::DataType;
@@ -49,9 +50,10 @@ impl Resolver<'_> {
         self.view_definition(name).map(|view| view.query)
     }
 
-    /// If the view cannot be expanded, it has its query as written. Reading it reports the error.
+    /// A view as a statement that changes it sees it. If it cannot be expanded, it has its query as
+    /// written. Reading it reports the error.
     pub(crate) fn view_definition(&self, name: &str) -> Option<View> {
-        let view = self.catalog.find_view(name)?;
+        let view = self.catalog.find_view(name)?.into_writable();
         Some(View { query: self.expand_view(&view).map_or(view.query, |it| it.0), ..view })
     }
 
@@ -169,13 +171,20 @@ impl Resolver<'_> {
 
     /// Replaces the locations in a statement by tables, and views by their queries.
     pub(crate) fn bind(&self, parsed: &mut SqlStatement) -> Result<Vec<Source>> {
-        self.bind_tables(parsed, false)
+        self.bind_tables(parsed, false, &|view| view)
+    }
+
+    /// The locations that a change of a table or view applies to.
+    pub(crate) fn bind_target(&self, name: &ObjectName) -> Result<Vec<Source>> {
+        let mut query = build::select_table(name.clone()).into();
+        self.bind_tables(&mut query, false, &View::into_writable)
     }
 
     fn bind_tables(
         &self,
         parsed: &mut SqlStatement,
         reads_materialized: bool,
+        prepare_view: &dyn Fn(View) -> View,
     ) -> Result<Vec<Source>> {
         let engine = self.runtime.engine();
         let mut sources = sources::bind(
@@ -185,6 +194,7 @@ impl Resolver<'_> {
                 is_registered: &|name| self.catalog.context().table_function(name).is_ok(),
                 view: &|name| {
                     let Some(view) = self.catalog.find_view(name) else { return Ok(None) };
+                    let view = prepare_view(view);
                     let (query, _) = self.expand_view(&view).map_err(Error::without_place)?;
                     self.with_variables(query).map(Some)
                 },
@@ -195,6 +205,7 @@ impl Resolver<'_> {
                 attached: &|name| self.attached_source(name),
                 has_search_path: !self.catalog.search_path().is_empty(),
                 rejecting: &|locations| self.opener.reject_options(locations),
+                bind_session_function: &|expr| self.bind_session_function(expr),
                 defaults: &engine.options.csv_options,
                 parse_type: &|text| self.parse_type(text, &self.catalog.macros()),
                 next_id: &mut || engine.next_id.fetch_add(1, Ordering::Relaxed),
@@ -253,6 +264,21 @@ impl Resolver<'_> {
 }
 
 impl Planner<'_> {
+    fn prepare_view(&self, view: View) -> View {
+        // The files that a transaction has added to a series are not named like the others.
+        let is_changed = |directory: &String| {
+            let changes = self.executor.storage.directory_changes();
+            !changes.staged_names(Path::new(directory)).is_empty()
+        };
+        if view.directory.as_ref().is_some_and(is_changed) {
+            return view.into_writable();
+        }
+        if let Some(note) = &view.note {
+            self.executor.notes.add(NoteKind::Skipped, note);
+        }
+        view
+    }
+
     pub(crate) async fn resolve(
         &mut self,
         statement: &mut SqlStatement,
@@ -267,7 +293,8 @@ impl Planner<'_> {
         }
         // The columns of a materialized view are known without refreshing it.
         let needs_rows = !self.executor.files.is_quick_sample();
-        self.inputs.sources = self.resolver().bind_tables(statement, needs_rows)?;
+        self.inputs.sources =
+            self.resolver().bind_tables(statement, needs_rows, &|view| self.prepare_view(view))?;
         if let Some(load) = self.destination.as_load() {
             self.inputs.sources.iter_mut().for_each(|source| load.apply(source));
         }

@@ -1,11 +1,12 @@
-//! `current_setting`, `current_schema`, `current_database`, and `getvariable` of a variable that
-//! was not set when macros were expanded.
+//! `current_setting`, `current_schema`, `current_database`, `getenv`, and `getvariable` of a
+//! variable that was not set when macros were expanded.
 //!
 //! Their calls become constants after views are inlined. So a view follows the session that reads
 //! it, and caches and clusters see only values.
 
 use datafusion::logical_expr::registry::FunctionRegistry;
 use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::platform::environment;
 use swath_sql::ast::inspect::{args_of_call, is_literal, text_in, unparenthesized};
 use swath_sql::ast::visit::{flow, result, visit_expressions_mut};
 use swath_sql::ast::{Expr, build};
@@ -15,27 +16,26 @@ use swath_sql::statement::setting::StandardSetting;
 use super::definitions::standard_setting;
 use super::resolve::Resolver;
 use crate::catalog::names::DATABASE;
+use crate::catalog::seeded_random::SETSEED;
 
 impl Resolver<'_> {
     pub(super) fn bind_session_functions(&self, statement: &mut SqlStatement) -> Result<()> {
         result(visit_expressions_mut(statement, |expr| flow(self.bind_session_function(expr))))
     }
 
-    fn bind_session_function(&self, expr: &mut Expr) -> Result<()> {
+    pub(super) fn bind_session_function(&self, expr: &mut Expr) -> Result<()> {
         let call = &*expr;
         // A function that the program has registered takes precedence.
         let args_of = |name: &str| {
             args_of_call(call, name).filter(|_| self.catalog.context().udf(name).is_err())
         };
         let value = if let Some(args) = args_of("current_setting") {
-            let name = match args[..] {
-                [name] => text_in(unparenthesized(name)),
-                _ => None,
-            };
-            self.setting_value(name.ok_or_else(|| {
-                Error::sql("`current_setting` requires one constant string")
-                    .hint("for example: current_setting('TimeZone')")
-            })?)?
+            self.setting_value(only_name(&args, "current_setting", "TimeZone")?)?
+        } else if let Some(args) = args_of("getenv") {
+            self.environment_value(only_name(&args, "getenv", "HOME")?)?
+        } else if args_of(SETSEED).is_some() {
+            self.catalog.bind_setseed();
+            return Ok(());
         } else if args_of("current_schema").is_some_and(|args| args.is_empty()) {
             build::varchar(build::text(self.catalog.current_schema()))
         } else if args_of("current_database").is_some_and(|args| args.is_empty()) {
@@ -51,6 +51,23 @@ impl Resolver<'_> {
         };
         *expr = value;
         Ok(())
+    }
+
+    /// A variable that is not set is an empty string, as in DuckDB.
+    fn environment_value(&self, name: &str) -> Result<Expr> {
+        let refused = |hint: &str| {
+            let error = Error::sql("`getenv` is not allowed in this session");
+            Err(error.with_code(ErrorCode::InsufficientPrivilege).hint(hint))
+        };
+        if self.catalog.sandbox().is_confined() || self.runtime.options().is_restricted {
+            return refused(
+                "a sandbox and a server hide the environment; pass a parameter instead",
+            );
+        }
+        if !self.runtime.engine().options.reads_environment {
+            return refused("in a Rust program, call EngineBuilder::credentials_from_env");
+        }
+        Ok(build::text(environment::variable(name).unwrap_or_default()))
     }
 
     fn setting_value(&self, name: &str) -> Result<Expr> {
@@ -75,4 +92,16 @@ impl Resolver<'_> {
         })?;
         Ok(build::varchar(entry.value.map_or_else(build::null, build::text)))
     }
+}
+
+/// The argument of a function that takes one constant string.
+fn only_name<'a>(args: &[&'a Expr], function: &str, example: &str) -> Result<&'a str> {
+    let name = match args {
+        [name] => text_in(unparenthesized(name)),
+        _ => None,
+    };
+    name.ok_or_else(|| {
+        Error::sql(format!("`{function}` requires one constant string"))
+            .hint(format!("for example: {function}('{example}')"))
+    })
 }

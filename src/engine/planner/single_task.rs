@@ -16,6 +16,8 @@ use swath_optimizer::passes::with_partitions;
 use swath_plan::input_order::follows_input_order;
 use swath_plan::inspect::{any_expr, any_node, is_subquery};
 
+use crate::catalog::seeded_random::SeededRandom;
+
 /// The assumed size of a row that is not in a file.
 const ROW_BYTES: u64 = 32;
 /// An expensive function makes its input count as this many times larger.
@@ -39,6 +41,9 @@ pub(super) fn prefers_single_task(plan: &LogicalPlan, len_max_bytes: usize) -> b
     let has = |is_it: fn(&Expr) -> bool| {
         any_node(plan, |node| any_expr(node, |expr| Ok(is_it(expr)))).unwrap_or(false)
     };
+    if has(follows_setseed) {
+        return true;
+    }
     let len_bytes = match streamed_bytes(plan, false, false) {
         // A subquery may run as a join, which several tasks would reorder.
         Some(len @ 1..) if has(is_expensive) && !has(is_subquery) => {
@@ -54,6 +59,11 @@ pub(super) fn prefers_single_task(plan: &LogicalPlan, len_max_bytes: usize) -> b
 /// A sequence, and a sample with a seed, must give each row the same number in every run.
 fn draws_in_order(expr: &Expr) -> bool {
     matches!(expr, Expr::ScalarFunction(call) if matches!(call.name(), "nextval" | "seeded_random"))
+}
+
+/// After `setseed`, so must `random`, whatever is done with the rows.
+fn follows_setseed(expr: &Expr) -> bool {
+    matches!(expr, Expr::ScalarFunction(call) if call.func.inner().is::<SeededRandom>())
 }
 
 fn is_expensive(expr: &Expr) -> bool {

@@ -178,10 +178,16 @@ impl Statement {
             && !matches!(self.parsed, SqlStatement::CreateTable(_) | SqlStatement::Rename(_))
     }
 
-    /// Whether it describes tables or settings, as DESCRIBE, SUMMARIZE and SHOW do.
+    /// Whether it lists tables or settings, or shows a definition.
     #[doc(hidden)]
-    pub fn is_description(&self) -> bool {
-        self.is_summary() || self.parsed.only_inspects()
+    pub fn is_show(&self) -> bool {
+        self.parsed.only_inspects() && !self.is_describe()
+    }
+
+    /// Whether it lists the columns of a table or a query.
+    #[doc(hidden)]
+    pub fn is_describe(&self) -> bool {
+        matches!(self.parsed, SqlStatement::Describe(_))
     }
 
     /// Whether it is a SUMMARIZE.

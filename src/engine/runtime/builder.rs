@@ -23,6 +23,7 @@ use swath_storage::sandbox::Sandbox;
 
 use super::remote::Remote;
 use super::shared::Inner;
+use super::table_directory::TableDirectory;
 use super::workers::Workers;
 
 /// Decides how the content of a file is written.
@@ -44,7 +45,9 @@ pub struct EngineBuilder {
     pub(crate) is_whole_process: bool,
     threads: Option<usize>,
     thread_pools: Option<usize>,
-    pub(crate) table_directory: Option<PathBuf>,
+    pub(crate) table_directory: Option<Arc<TableDirectory>>,
+    /// Whether `getenv` may read the variables of the process.
+    pub(crate) reads_environment: bool,
     spill_dir: Option<PathBuf>,
     pub(crate) catalog: Option<CatalogLocation>,
     pub(crate) batch_rows: Option<usize>,
@@ -234,8 +237,12 @@ impl EngineBuilder {
     ///
     /// The same holds for the key of a cluster, unless `cluster_key` names one: it is the file in
     /// `SWATH_CLUSTER_KEY`, or else `~/.config/swath/cluster.key`.
+    ///
+    /// It also lets the function `getenv` read any variable, unless the engine has
+    /// [roots](EngineBuilder::roots) or the session is restricted.
     #[must_use]
     pub fn credentials_from_env(mut self) -> Self {
+        self.reads_environment = true;
         self.storage.objects = self.storage.objects.with_env();
         #[cfg(feature = "cluster")]
         if !self.remote.key.is_set() {
@@ -335,14 +342,16 @@ impl EngineBuilder {
 
     /// Makes each data file and each subdirectory with data files in this directory a table. Its
     /// name is the file name in lower case, without the extension unless two names would then be
-    /// equal. Other tables and views of the same name hide it.
+    /// equal. Files with like names and like columns, such as `sales_2023.csv` and
+    /// `sales_2024.csv`, are also one table, which is listed in their place. Other tables and views
+    /// of the same name hide all of these.
     ///
     /// These are not tables: `.txt` files, archives, subdirectories without a data file among their
     /// first 10,000 entries, and names that start with `_`, contain one of `*?[{'`, or differ only
     /// in case.
     #[must_use]
     pub fn table_directory(mut self, directory: impl Into<PathBuf>) -> Self {
-        self.table_directory = Some(directory.into());
+        self.table_directory = Some(Arc::new(TableDirectory::served(directory.into())));
         self
     }
 

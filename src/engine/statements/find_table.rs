@@ -4,7 +4,7 @@ use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, ident, lit};
 use futures::TryStreamExt;
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_sql::ast::{ObjectName, build};
+use swath_sql::ast::ObjectName;
 use swath_sql::binder::identifiers::{table_reference, view_key};
 use swath_sql::locations::sources::Purpose;
 use swath_sql::locations::view_location::only_table;
@@ -24,7 +24,7 @@ pub(super) fn names_files(planner: &Planner<'_>, name: &ObjectName) -> bool {
 pub(super) async fn find_table(planner: &Planner<'_>, name: &ObjectName) -> Result<Box<dyn Table>> {
     let shown = name.to_string();
     if names_files(planner, name) {
-        let sources = planner.resolver().bind(&mut build::select_table(name.clone()).into())?;
+        let sources = planner.resolver().bind_target(name)?;
         return match &sources[..] {
             [one] if one.purpose == Purpose::Read && is_whole_table(planner, name) => {
                 let is_view = as_location(name).is_none();

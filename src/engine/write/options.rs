@@ -4,10 +4,10 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_dataset::options::is_time_format;
 use swath_output::commit::{FilePattern, IfExists};
 use swath_output::{Compression, FileOptions, OutputFormat, PartitionedWriteOptions, Sheets};
-use swath_sql::statement::copy::{CopyValue, SHEET_PER_COLUMN, WrittenOptions};
+use swath_sql::statement::copy::{CopyValue, KV_METADATA, SHEET_PER_COLUMN, WrittenOptions};
 
 /// The name, value and description of each option.
-pub const OPTION_DOCS: [(&str, &str, &str); 28] = [
+pub const OPTION_DOCS: [(&str, &str, &str); 29] = [
     (
         "FORMAT",
         "name",
@@ -38,6 +38,7 @@ pub const OPTION_DOCS: [(&str, &str, &str); 28] = [
     ("ROW_GROUP_SIZE", "rows", "Parquet: rows per row group"),
     ("BLOOM_FILTER", "(column, ...)", "Parquet: write Bloom filters for these columns"),
     ("STATISTICS", "boolean", "Parquet: write min/max statistics (default true)"),
+    ("KV_METADATA", "{key: 'value', ...}", "Parquet: store these pairs in the footer of each file"),
     ("DELIMITER", "'character'", "CSV: the field delimiter"),
     (
         "FORCE_QUOTE",
@@ -104,6 +105,16 @@ impl CopyOptions {
                 {
                     return Err(Error::sql(format!("{} requires a name", name.to_uppercase()))
                         .hint("examples: BATCH '2024-12-31', BLOOM_FILTER (id)"));
+                }
+                KV_METADATA => return Err(value.wrong("a struct such as {source: 'shop'}")),
+                _ if let Some((KV_METADATA, key)) = name.split_once('.') => {
+                    // Readers take the types of the columns from such keys.
+                    if key.starts_with("ARROW:") || key.starts_with("swath") {
+                        return Err(Error::sql(format!("the metadata key `{key}` is reserved"))
+                            .with_code(ErrorCode::InvalidParameterValue)
+                            .hint("choose a key that does not start with `ARROW:` or `swath`"));
+                    }
+                    file.metadata.insert(key.to_string(), value.text());
                 }
                 "statistics" => file.no_statistics = !value.flag()?,
                 "batch" => (options.batch, is_directory) = (Some(value.text()), true),
@@ -256,8 +267,10 @@ pub(super) fn check_no_pattern(options: &PartitionedWriteOptions) -> Result<()> 
 pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<()> {
     let is_csv = matches!(format, OutputFormat::Csv | OutputFormat::Tsv);
     let of_csv = file.delimiter.is_some() || file.escapes_formulas || file.has_byte_order_mark;
-    let of_parquet =
-        file.row_group_rows.is_some() || !file.bloom_filters.is_empty() || file.no_statistics;
+    let of_parquet = !file.metadata.is_empty()
+        || file.row_group_rows.is_some()
+        || !file.bloom_filters.is_empty()
+        || file.no_statistics;
     let wrong = |what: &str| {
         Err(Error::sql(format!("{what} does not apply to the {} format", format.name()))
             .hint("remove the option or choose another FORMAT"))
@@ -285,7 +298,7 @@ pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<(
         return wrong("DATEFORMAT or TIMESTAMPFORMAT");
     }
     if of_parquet && format != OutputFormat::Parquet {
-        return wrong("ROW_GROUP_SIZE, BLOOM_FILTER or STATISTICS");
+        return wrong("ROW_GROUP_SIZE, BLOOM_FILTER, KV_METADATA or STATISTICS");
     }
     match file.compression {
         Some(Compression::Snappy | Compression::Lz4 | Compression::Brotli)

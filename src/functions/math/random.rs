@@ -69,7 +69,7 @@ pub(crate) fn seeded_random() -> ScalarUDF {
 
 /// SplitMix64 (Steele, Lea and Flood, "Fast Splittable Pseudorandom Number Generators", 2014). Its
 /// states are multiples of one number, so each can be computed without the earlier ones.
-fn draw(seed: i64, number: i64) -> f64 {
+pub fn draw(seed: i64, number: i64) -> f64 {
     const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
     let mixed = |state: u64| {
         let state = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

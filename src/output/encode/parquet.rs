@@ -119,8 +119,12 @@ impl<W: Write + Send> ParquetWriter<W> {
             Some(template) => {
                 let (declared, _) = parquet_intervals::schemas(&with_metadata(fields))?;
                 let footer = template.declare(&declared, &annotated)?;
+                let added = properties.key_value_metadata().cloned().unwrap_or_default();
+                let mut pairs = footer.metadata;
+                pairs.retain(|pair| added.iter().all(|other| other.key != pair.key));
+                pairs.extend(added);
                 let properties =
-                    properties.clone().into_builder().set_key_value_metadata(Some(footer.metadata));
+                    properties.clone().into_builder().set_key_value_metadata(Some(pairs));
                 let root = footer.leaves.root_schema_ptr();
                 SerializedFileWriter::new(out, root, Arc::new(properties.build()))?
             }

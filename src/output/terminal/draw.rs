@@ -16,17 +16,22 @@ use swath_common::units::{format_count, format_counted};
 use swath_common::word_wrap::{self, split_at_width};
 use unicode_width::UnicodeWidthStr;
 
+use super::fold::FOLDED_COLUMN_COUNT;
 use super::layout::{self, Overflow, Slot, Widths};
-use super::table::{Table, TableStyle};
+use super::table::{Table, TableContent, TableStyle};
 
 /// A string column is not truncated below this width.
 const VALUE_WIDTH_MIN: usize = 10;
+/// Values up to this width, such as the names of people, are not wrapped.
+const UNWRAPPED_WIDTH_MAX: usize = 24;
 /// A wrapped column has room for its longest word, up to this width.
 const WORD_WIDTH_MAX: usize = 20;
 /// The name of a column, or of a type that is not nested, is not truncated below this width.
 const NAME_WIDTH_MIN: usize = 16;
 /// Wrapped values may fill this many screens. Beyond that, each is cut off so that one is enough.
 const WRAPPED_SCREENS_MAX: usize = 3;
+/// The statistics of a few columns are all shown if they fill no more screens than this.
+const SUMMARY_SCREENS_MAX: usize = 2;
 const ELLIPSIS: &str = "…";
 
 const LIGHT: Lines = Lines::new()
@@ -51,6 +56,16 @@ impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let body = match self.options.width {
             _ if self.columns.is_empty() => self.complete(Vec::new()),
+            Some(width)
+                if let Some(height) = self.options.height
+                    && self.options.content == TableContent::Columns
+                    && self.row_count > self.options.rows_within(height) =>
+            {
+                match self.draw_folded(width, height) {
+                    Some(body) => body,
+                    None => return self.without_middle(self.options.rows_within(height)).fmt(f),
+                }
+            }
             Some(width) => self.draw_wrapped(width).unwrap_or_else(|| self.draw_preview(width)),
             None => {
                 self.complete(self.draw(&layout::unlimited(&self.widths(Overflow::Truncate)), None))
@@ -74,6 +89,8 @@ impl Table {
         let widths = self.widths(Overflow::Wrap);
         let bands = layout::bands(&widths, available, self.row_count > 1);
         let [only] = &bands[..] else {
+            let screens = if self.is_summary() { SUMMARY_SCREENS_MAX } else { 1 };
+            let height = height.saturating_mul(screens);
             let drawn = bands.iter().map(|band| self.draw(band, Some(height)));
             // An empty line separates the bands.
             let lines = drawn.take(height).collect::<Vec<_>>().join(&String::new());
@@ -89,8 +106,20 @@ impl Table {
         Some(Body { has_cut_values: true, ..self.complete(lines) })
     }
 
+    fn is_summary(&self) -> bool {
+        self.options.content == TableContent::Summary
+    }
+
+    fn draw_folded(&self, available: usize, height: usize) -> Option<Body> {
+        let folded = self.fold(height)?;
+        let body = folded.draw_preview(available);
+        let is_whole = body.column_count == folded.columns.len();
+        is_whole.then_some(Body { column_count: FOLDED_COLUMN_COUNT, ..body })
+    }
+
     fn draw_preview(&self, available: usize) -> Body {
-        let slots = layout::omit_middle(&self.widths(Overflow::Truncate), available);
+        let front_count = |count: usize| if self.is_summary() { count } else { count.div_ceil(2) };
+        let slots = layout::omit(&self.widths(Overflow::Truncate), available, front_count);
         let columns = slots.iter().filter_map(|slot| match *slot {
             Slot::Column { index, width } => Some((index, width)),
             Slot::Omitted => None,
@@ -123,11 +152,13 @@ impl Table {
             let value_min = match overflow {
                 _ if !column.can_truncate => value,
                 Overflow::Truncate => VALUE_WIDTH_MIN,
+                Overflow::Wrap if value <= UNWRAPPED_WIDTH_MAX => value,
                 Overflow::Wrap => words.max().unwrap_or(0).clamp(VALUE_WIDTH_MIN, WORD_WIDTH_MAX),
             };
             let header_min = name.max(if column.is_nested { 0 } else { type_name });
             let natural = value.max(name).max(type_name);
-            Widths { natural, minimum: value_min.max(header_min.min(NAME_WIDTH_MIN)).min(natural) }
+            let minimum = value_min.max(header_min.min(NAME_WIDTH_MIN)).min(natural);
+            Widths { natural, value, minimum }
         };
         (0..self.columns.len()).map(of_column).collect()
     }

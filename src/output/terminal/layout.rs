@@ -5,6 +5,8 @@
 pub(super) struct Widths {
     /// That of its longest value, name or type.
     pub natural: usize,
+    /// That of its longest value.
+    pub value: usize,
     pub minimum: usize,
 }
 
@@ -45,7 +47,7 @@ pub(super) fn unlimited(columns: &[Widths]) -> Vec<Slot> {
 }
 
 /// Divides the available width among some columns. Wrapped columns get it in proportion to their
-/// text, which gives the fewest lines, and truncated ones in equal parts.
+/// values, which gives the fewest lines, and truncated ones in equal parts. Long names come last.
 fn distribute(
     columns: &[Widths],
     indices: &[usize],
@@ -60,27 +62,36 @@ fn distribute(
             Overflow::Truncate => -(widths[*at] as f64),
         };
         let narrow = (0..widths.len()).filter(|at| widths[*at] < natural(*at));
-        let Some(at) = narrow.max_by(|one, other| need(one).total_cmp(&need(other))) else { break };
+        let cuts_values = |at: &usize| widths[*at] < columns[indices[*at]].value;
+        let neediest = narrow.max_by(|one, other| {
+            cuts_values(one).cmp(&cuts_values(other)).then(need(one).total_cmp(&need(other)))
+        });
+        let Some(at) = neediest else { break };
         widths[at] += 1;
     }
     indices.iter().zip(widths).map(|(&index, width)| Slot::Column { index, width }).collect()
 }
 
-/// As many of the first and the last columns as fit, for values that are truncated.
-pub(super) fn omit_middle(columns: &[Widths], available: usize) -> Vec<Slot> {
+/// As many of the first and the last columns as fit, for values that are truncated. `front_count`
+/// says how many of a number of columns are first ones.
+pub(super) fn omit(
+    columns: &[Widths],
+    available: usize,
+    front_count: impl Fn(usize) -> usize,
+) -> Vec<Slot> {
     let all = Vec::from_iter(0..columns.len());
     if all.len() == 1 || narrowest(columns, &all) <= available {
         return distribute(columns, &all, available, Overflow::Truncate);
     }
     let available = available.saturating_sub(1 + PADDING);
     let ends = |count: usize| {
-        let front = count.div_ceil(2);
+        let front = front_count(count);
         [&all[..front], &all[all.len() - (count - front)..]].concat()
     };
     let fitting = (2..all.len()).take_while(|count| narrowest(columns, &ends(*count)) <= available);
     let count = fitting.last().unwrap_or(1);
     let mut slots = distribute(columns, &ends(count), available, Overflow::Truncate);
-    slots.insert(count.div_ceil(2), Slot::Omitted);
+    slots.insert(front_count(count), Slot::Omitted);
     slots
 }
 

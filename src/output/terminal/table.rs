@@ -11,6 +11,7 @@ use swath_common::units::format_counted;
 use swath_common::values::display::{Values, is_number};
 use unicode_width::UnicodeWidthStr;
 
+use super::fold::FOLDED_ROWS_MAX;
 use super::layout::Overflow;
 use crate::format::RowWriter;
 
@@ -25,6 +26,9 @@ pub struct TableOptions {
     pub height: Option<usize>,
     /// A sentence for the footer of an incomplete table, which says how to see the rest.
     pub hint: Option<&'static str>,
+    /// What the rows are, which decides how they are fitted to the screen.
+    #[doc(hidden)]
+    pub content: TableContent,
     /// Whether NULL is dimmed.
     pub color: bool,
     /// Which borders are drawn.
@@ -39,6 +43,16 @@ pub struct TableOptions {
     pub escapes_formulas: bool,
     /// The threads that may encode data formats; 0 means only the calling thread.
     pub thread_count: usize,
+}
+
+/// What the rows of a table are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TableContent {
+    Data,
+    /// Names and types. Those that exceed the height go side by side.
+    Columns,
+    /// Statistics, of which the first matter most.
+    Summary,
 }
 
 /// The borders of a table.
@@ -68,6 +82,12 @@ impl TableOptions {
         header + if self.style == TableStyle::Box { 2 } else { 0 } + 1
     }
 
+    /// How many rows a table of some height shows. One line marks the omitted rows, between as many
+    /// of the first as of the last.
+    pub(super) fn rows_within(&self, height: usize) -> usize {
+        height.saturating_sub(self.frame_height() + 1).max(2) / 2 * 2
+    }
+
     /// The string for NULL in human-readable formats.
     pub(crate) fn null(&self) -> &str {
         self.null.as_deref().unwrap_or("NULL")
@@ -84,6 +104,7 @@ impl Default for TableOptions {
             style,
             height: None,
             hint: None,
+            content: TableContent::Data,
             header: true,
             separator: None,
             null: None,
@@ -93,19 +114,19 @@ impl Default for TableOptions {
     }
 }
 
-type Row = Vec<Option<String>>;
+pub(super) type Row = Vec<Option<String>>;
 
 /// A table of the rows that are shown.
 #[derive(Debug)]
 pub struct Table {
     pub(super) columns: Vec<Column>,
     pub(super) head: Vec<Row>,
-    tail: VecDeque<Row>,
+    pub(super) tail: VecDeque<Row>,
     pub(super) row_count: usize,
     pub options: TableOptions,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Column {
     pub name: String,
     pub type_name: String,
@@ -119,9 +140,11 @@ impl Table {
     /// A table without rows.
     pub fn new(schema: &SchemaRef, mut options: TableOptions) -> Self {
         if let Some(height) = options.height {
-            // One line marks the omitted rows, between as many of the first as of the last.
-            let room = height.saturating_sub(options.frame_height() + 1);
-            options.rows_max = options.rows_max.min(room.max(2) / 2 * 2);
+            options.rows_max = if options.content == TableContent::Columns {
+                FOLDED_ROWS_MAX
+            } else {
+                options.rows_max.min(options.rows_within(height))
+            };
         }
         let columns = schema
             .fields()

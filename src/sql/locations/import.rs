@@ -10,7 +10,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use datafusion::sql::sqlparser::ast::{FunctionArg, Ident, ObjectName, Query};
+use datafusion::sql::sqlparser::ast::{
+    ColumnDef, DataType, Expr, FunctionArg, Ident, ObjectName, Query,
+};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::tokenizer::Tokenizer;
 use swath_common::error::{Error, ErrorCode, Result};
@@ -18,14 +20,16 @@ use swath_dataset::options::OptionDoc;
 use swath_formats::InputFormat;
 
 use super::copy_from::{insert_from_file, named_argument, read_option, reader_for};
+use super::sources::stem;
 use crate::ast::build;
 use crate::binder::identifiers::view_key;
 use crate::parser::dialect::SwathDialect;
 use crate::parser::grammar::parse_exported_copy;
-use crate::parser::{parse_with, split_statements};
+use crate::parser::{parse, parse_with, split_statements};
 use crate::statement::Statement;
 use crate::statement::copy::CopyValue;
 use crate::statement::create::{CreateTable, is_generated};
+use crate::statement::table_names::location_name;
 
 /// How DuckDB writes a CSV file unless an option says otherwise.
 const CSV_DEFAULTS: [(&str, &str); 6] = [
@@ -49,17 +53,23 @@ pub(crate) struct ExportedCopy {
     pub(crate) options: Vec<(String, CopyValue)>,
 }
 
+impl ExportedCopy {
+    fn file_name(&self) -> &str {
+        self.location.rsplit(['/', '\\']).next().unwrap_or_default()
+    }
+}
+
 /// The tables that `schema.sql` creates.
 #[derive(Default)]
 pub struct ExportedTables {
-    /// The number of columns in the data file, by the key of the table.
-    column_counts: HashMap<String, usize>,
+    /// The columns in the data file, by the key of the table.
+    columns: HashMap<String, Vec<ColumnDef>>,
 }
 
 impl ExportedTables {
     pub fn add(&mut self, table: &CreateTable) {
         let stored = table.columns.iter().filter(|column| !is_generated(column));
-        self.column_counts.insert(view_key(&table.name), stored.count());
+        self.columns.insert(view_key(&table.name), stored.cloned().collect());
     }
 
     /// The INSERT for a statement of `load.sql`. It reads the file of the same name in `directory`.
@@ -67,9 +77,45 @@ impl ExportedTables {
     /// # Errors
     /// When it is not a COPY into one of these tables, or its file cannot be read exactly.
     pub fn parse_load(&self, sql: &str, directory: &str) -> Result<Statement> {
-        let ExportedCopy { table, columns, location, mut options } =
-            parse_with(sql, parse_exported_copy)?;
-        let Some(&stored_count) = self.column_counts.get(&view_key(&table)) else {
+        let copy = parse_with(sql, parse_exported_copy)?;
+        let (reader, args) = self.find_reader(&copy, directory)?;
+        let insert = insert_from_file(copy.table, copy.columns, reader, args, true);
+        let mut statement = Statement::Change(Box::new(insert));
+        build::make_printable(&mut statement);
+        Ok(statement)
+    }
+
+    /// The rows of an exported file with the types of its table.
+    fn select_typed(&self, copy: &ExportedCopy, directory: &str) -> Option<Query> {
+        let ((format, function), mut args) = self.find_reader(copy, directory).ok()?;
+        let columns = self.columns.get(&view_key(&copy.table))?;
+        let needs_cast = |it: &ColumnDef| format == InputFormat::Csv || !is_kept(&it.data_type);
+        if !columns.iter().any(needs_cast) {
+            let location = format!("{directory}/{}", copy.file_name());
+            return Some(build::select_table(location_name(location)));
+        }
+        if format == InputFormat::Csv {
+            args.push(named_argument("all_varchar", build::boolean(true)));
+        }
+        let names = columns.iter().map(|column| build::name(&column.name.value));
+        let alias = build::alias_with_columns(build::name("exported"), names.clone());
+        let items = columns.iter().zip(names).map(|(column, name)| {
+            let value = Expr::Identifier(name.clone());
+            build::item(build::cast(value, column.data_type.clone()), name)
+        });
+        let file = build::table(build::object_name(function), Some(args), Some(alias));
+        Some(build::select_from(items, file))
+    }
+
+    /// The format and the function that read an exported file, and its arguments.
+    fn find_reader(
+        &self,
+        copy: &ExportedCopy,
+        directory: &str,
+    ) -> Result<((InputFormat, &'static str), Vec<FunctionArg>)> {
+        let ExportedCopy { table, columns, location, options } = copy;
+        let mut options = options.clone();
+        let Some(stored_count) = self.columns.get(&view_key(table)).map(Vec::len) else {
             return Err(Error::sql(format!("schema.sql does not create the table {table}"))
                 .with_code(ErrorCode::UndefinedTable));
         };
@@ -80,9 +126,9 @@ impl ExportedTables {
         let (format, function) = if is_delta {
             (InputFormat::Parquet, "delta_scan")
         } else {
-            reader_for(written.as_deref(), &location)?
+            reader_for(written.as_deref(), location)?
         };
-        let file_name = location.rsplit(['/', '\\']).next().unwrap_or_default();
+        let file_name = copy.file_name();
         let mut args = vec![build::argument(build::text(format!("{directory}/{file_name}")))];
         if !is_delta {
             args.push(named_argument("hive_partitioning", build::boolean(false)));
@@ -93,11 +139,38 @@ impl ExportedTables {
             InputFormat::Parquet => {}
             _ => return Err(unsupported_export(&format!("in the format {format}"))),
         }
-        let insert = insert_from_file(table, columns, (format, function), args, true);
-        let mut statement = Statement::Change(Box::new(insert));
-        build::make_printable(&mut statement);
-        Ok(statement)
+        Ok(((format, function), args))
     }
+}
+
+/// A query for each table of an export, under both its lower-case name and that of its file. It
+/// restores the types that the file lacks, such as enums. What cannot be parsed is left out.
+pub fn find_exported_views(schema: &str, load: &str, directory: &str) -> BTreeMap<String, Query> {
+    let mut tables = ExportedTables::default();
+    for statement in split_statements(schema).into_iter().filter_map(|sql| parse(sql).ok()?.pop()) {
+        if let Statement::CreateTable(table) = statement {
+            tables.add(&table);
+        }
+    }
+    let mut views = BTreeMap::new();
+    for sql in split_statements(load) {
+        let Ok(copy) = parse_with(sql, parse_exported_copy) else { continue };
+        let Some(query) = tables.select_typed(&copy, directory) else { continue };
+        if copy.table.0.len() == 1 {
+            views.entry(view_key(&copy.table)).or_insert_with(|| query.clone());
+        }
+        views.insert(stem(copy.file_name()), query);
+    }
+    views
+}
+
+/// Whether Parquet and Delta store a type as it is.
+fn is_kept(data_type: &DataType) -> bool {
+    const KEPT: &str = "BIGINT BLOB BOOLEAN DATE DECIMAL DOUBLE FLOAT INTEGER SMALLINT TIMESTAMP \
+        TIMESTAMPTZ TINYINT VARCHAR";
+    let name = data_type.to_string();
+    let name = name.split_once('(').map_or(name.as_str(), |(name, _)| name);
+    KEPT.split(' ').any(|kept| kept == name)
 }
 
 fn csv_arguments(

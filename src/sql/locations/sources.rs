@@ -26,6 +26,7 @@ use swath_dataset::table_functions::listed::{ListedFunction, SHEETS};
 use swath_formats::{FORMATS, InputFormat};
 use swath_functions::annotation;
 
+use super::view_location::only_source;
 use crate::ast::build;
 use crate::ast::inspect::{args_of_call, positional, text_in};
 use crate::ast::visit::{flow, result, visit_expressions_mut, walk_mut};
@@ -193,6 +194,8 @@ pub struct Context<'a> {
     pub rejecting: &'a dyn Fn(&[String]) -> Option<ReadOptions>,
     /// Options that are set for all locations, by name.
     pub defaults: &'a [(String, OptionValue)],
+    /// Replaces a call such as `getenv('HOME')` by its value, and leaves other expressions alone.
+    pub bind_session_function: &'a dyn Fn(&mut Expr) -> Result<()>,
     /// Parses the name of a SQL type.
     pub parse_type: ParseType<'a>,
     /// Allocates dataset IDs.
@@ -269,7 +272,8 @@ impl VisitorMut for Binder<'_> {
 }
 
 impl Binder<'_> {
-    /// Replaces the name of a view with its query.
+    /// Replaces the name of a view with its query, and returns whether the table is one now. A view
+    /// that only names a source becomes that source, and so has columns such as `filename`.
     fn expand_view(&mut self, table: &mut TableFactor) -> Result<bool> {
         let TableFactor::Table { name, alias, args: None, sample, .. } = table else {
             return Ok(false);
@@ -292,7 +296,16 @@ impl Binder<'_> {
         if self.context.has_search_path {
             check_no_nested_statement(&query)?;
         }
-        let query = match (self.context.is_materialized)(&lower) {
+        let is_materialized = (self.context.is_materialized)(&lower);
+        if !is_materialized && let Some((source, args)) = only_source(&query) {
+            let written_sample = sample.take();
+            *table = build::table(source.clone(), args.map(<[_]>::to_vec), Some(alias));
+            if let TableFactor::Table { sample, .. } = table {
+                *sample = written_sample;
+            }
+            return Ok(false);
+        }
+        let query = match is_materialized {
             true => {
                 let stored =
                     self.add(vec![lower], ReadOptions::default(), Purpose::MaterializedView, None);
@@ -368,6 +381,8 @@ impl Binder<'_> {
                 } else {
                     return Ok(());
                 };
+                let bind = self.context.bind_session_function;
+                result(visit_expressions_mut(&mut args.args, |expr| flow(bind(expr))))?;
                 let (locations, mut options) =
                     self.call(&function, &args.args, options, &mut purpose)?;
                 if purpose == Purpose::SniffCsv && args.args.len() > 1 {
@@ -738,6 +753,7 @@ mod tests {
         let mut statement = crate::parser::parse(sql).expect("parses").remove(0);
         let mut id = 0;
         let context = Context {
+            bind_session_function: &|_| Ok(()),
             is_materialized: &|_| false,
             has_search_path: false,
             is_registered: &|_| false,

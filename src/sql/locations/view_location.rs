@@ -9,6 +9,7 @@ use swath_dataset::options::ReadOptions;
 use crate::ast::build;
 use crate::ast::inspect::{positional, text_in};
 use crate::binder::identifiers::{name_parts, view_key};
+use crate::statement::table_names::as_location;
 
 /// Bounds a chain of views, which may be a cycle.
 const DEPTH_MAX: usize = 32;
@@ -75,4 +76,14 @@ pub fn only_table(query: &Query) -> Option<(&ObjectName, Option<&[FunctionArg]>)
     let is_plain = alias.as_ref().is_none_or(|alias| alias.columns.is_empty())
         && query.to_string().trim_start_matches("SELECT * ") == format!("FROM {table}");
     is_plain.then(|| (name, args.as_ref().map(|args| &args.args[..])))
+}
+
+/// The same if that table is a location, or the call of a function that reads one.
+pub fn only_source(query: &Query) -> Option<(&ObjectName, Option<&[FunctionArg]>)> {
+    let (name, args) = only_table(query)?;
+    let is_source = match args {
+        None => as_location(name).is_some(),
+        Some(_) => ReadOptions::for_function(&name.to_string().to_lowercase()).is_some(),
+    };
+    is_source.then_some((name, args))
 }

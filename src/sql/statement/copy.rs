@@ -12,6 +12,8 @@ use crate::locations::has_file_extension;
 
 /// The option of a COPY of several queries, each of which has become a column of structs.
 pub const SHEET_PER_COLUMN: &str = "__swath_sheet_per_column";
+/// Each of its pairs is an option whose name is this one, a period and the key.
+pub const KV_METADATA: &str = "kv_metadata";
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct CopyTo {

@@ -1,6 +1,6 @@
 //! Dot-command handlers: one method of the shell for each command that needs more than a few lines.
 
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use swath_common::platform::paths::{mkdir_command, strip_home};
 use swath_common::terminal::escape_control;
 use swath_common::units::quote_literal;
 use swath_output::OutputFormat;
-use swath_storage::object_store::is_url;
+use swath_storage::object_store::{self, is_url};
 
 use super::help::describe_functions;
 use super::{CONTINUE, CommandResult, Outcome, implies_format};
@@ -21,7 +21,8 @@ use crate::console::{
     Screen, Script, inspect_queries, parse_format, parse_separator, show_rows, show_text, watch,
 };
 use crate::shell::highlight::Palette;
-use crate::shell::{LAST, Output, Paging, Shell};
+use crate::shell::table_list::ListedTable;
+use crate::shell::{LAST, Output, Paging, Shell, StatementRole, to_identifier};
 
 /// The default interval at which `.watch` checks for changed files.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
@@ -48,6 +49,11 @@ impl Shell<'_> {
 
     pub(in crate::shell) fn is_agent(&self) -> bool {
         self.settings.report.agent_limit_bytes.is_some()
+    }
+
+    /// Whether output goes to a terminal, and no format has been asked for.
+    pub(in crate::shell) fn is_for_people(&self) -> bool {
+        std::io::stdout().is_terminal() && self.settings.format.is_none() && !self.is_agent()
     }
 
     /// Returns the new state of a setting that is on or off. Without a word, shows the state.
@@ -102,7 +108,8 @@ impl Shell<'_> {
             && (exists && is_like_path
                 || (exists || is_like_path) && !self.session.has_relation(argument));
         let argument = if is_path { quote_literal(argument) } else { argument.to_string() };
-        Ok(self.run_sql(&sql.replace("{}", &argument)).then_some(Outcome::Continue))
+        let role = StatementRole { is_check: sql == inspect_queries::CHECK, ..Default::default() };
+        Ok(self.run_sql_as(&sql.replace("{}", &argument), role).then_some(Outcome::Continue))
     }
 
     /// Runs `work` with expanded output (one value per line), unless a format has been set.
@@ -153,25 +160,36 @@ impl Shell<'_> {
         CONTINUE
     }
 
-    /// The names of all tables but the last result, each as it is shown and as SQL.
-    fn list_tables(&self) -> Vec<(String, String)> {
-        let quote = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
+    /// All tables but the last result.
+    fn list_tables(&self) -> Vec<ListedTable> {
         let mut names = self.session.table_names();
         names.retain(|name| !self.is_last_result(name));
-        let mut tables: Vec<_> = names.iter().map(|name| (name.clone(), quote(name))).collect();
-        for (schema, name) in self.session.tables_in_other_schemas() {
-            let sql = format!("{}.{}", quote(&schema), quote(&name));
-            tables.push((format!("{schema}.{name}"), sql));
-        }
-        for parts in self.session.attached_tables() {
-            tables.push((parts.join("."), parts.map(|part| quote(&part)).join(".")));
-        }
-        tables.sort();
+        // The name of a view has its schema.
+        let split = |name: String| match name.split_once('.') {
+            Some((schema, view)) if self.session.has_relation(&name) => {
+                vec![schema.into(), view.into()]
+            }
+            _ => vec![name],
+        };
+        let mut paths = Vec::from_iter(names.into_iter().map(split));
+        let in_schemas = self.session.tables_in_other_schemas().into_iter();
+        paths.extend(in_schemas.map(|(schema, name)| vec![schema, name]));
+        paths.extend(self.session.attached_tables().into_iter().map(Vec::from));
+        let mut tables = Vec::from_iter(paths.iter().map(|path| ListedTable {
+            name: path.join("."),
+            sql: Vec::from_iter(path.iter().map(|part| to_identifier(part))).join("."),
+        }));
+        tables.sort_by(|one, other| one.name.cmp(&other.name));
         tables
     }
 
     pub(super) fn tables(&self) -> CommandResult {
-        let mut names: Vec<String> = self.list_tables().into_iter().map(|(name, _)| name).collect();
+        let tables = self.list_tables();
+        if !tables.is_empty() && self.is_for_people() {
+            self.show_table_list(&tables, Screen::from_terminal_or_default().result_height())?;
+            return CONTINUE;
+        }
+        let mut names = Vec::from_iter(tables.into_iter().map(|table| table.name));
         if names.is_empty() {
             names = self.session.data_paths();
         }
@@ -188,7 +206,7 @@ impl Shell<'_> {
             self.print("no tables are defined; to describe files: .schema 'data/sales'");
         }
         let mut done = CONTINUE;
-        for (name, sql) in names {
+        for ListedTable { name, sql } in names {
             self.print(&escape_control(&name, &[]));
             done = self.inspect(&sql, inspect_queries::SCHEMA, "");
         }
@@ -287,6 +305,10 @@ impl Shell<'_> {
         })?;
         if let Some(note) = chart.write(image_format, self.session.output(&file)?)? {
             self.settings.report.warn(&note);
+        }
+        if self.is_for_people() {
+            let target = quote_literal(&object_store::shown(&file.to_string_lossy()));
+            self.print(&format!("wrote the chart to {}", escape_control(&target, &[])));
         }
         CONTINUE
     }

@@ -10,6 +10,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use rustyline::completion::Pair;
 use swath_common::units::quote_literal;
+use swath_sql::statement::table_names::quote_name;
 
 use super::Completion;
 use super::context::Source;
@@ -18,6 +19,8 @@ use super::ranking::matching;
 const CACHE_TTL: Duration = Duration::from_secs(10);
 /// The maximum number of partition values to offer.
 const VALUES_MAX: usize = 200;
+/// The maximum number of tables whose columns are offered before FROM is typed.
+const KNOWN_TABLES_MAX: usize = 200;
 
 impl Completion {
     /// The functions whose names begin with `lower`, displayed with their arguments.
@@ -34,6 +37,16 @@ impl Completion {
         // DataFusion has too many settings to list, unless their prefix is being typed.
         let is_asked_for = |name: &&str| !name.starts_with("datafusion.") || word.starts_with("da");
         matching(names.iter().map(String::as_str).filter(is_asked_for), word)
+    }
+
+    /// The first tables and views of the session.
+    pub(super) fn known_sources(&self) -> Vec<Source> {
+        let names = self.session.table_names().into_iter().take(KNOWN_TABLES_MAX);
+        let source = |name: String| Source {
+            query: format!("FROM {}", quote_name(&name)),
+            names: Vec::new(),
+        };
+        names.map(source).collect()
     }
 
     /// The fields of the struct at `path`, which starts with a column; the columns if it is empty.
@@ -60,16 +73,18 @@ impl Completion {
     ) -> Vec<String> {
         let key = key.replace('"', "\"\"");
         let word = quote_literal(&word.to_lowercase());
-        let of_source = |location: String| {
-            let location = quote_literal(&location);
+        let of_source = |arguments: String| {
             let sql = format!(
-                "SELECT DISTINCT \"{key}\" FROM partitions({location}) \
+                "SELECT DISTINCT \"{key}\" FROM partitions({arguments}) \
                  WHERE starts_with(lower(CAST(\"{key}\" AS VARCHAR)), {word}) ORDER BY 1 LIMIT {VALUES_MAX}"
             );
             self.first_column(&sql)
         };
-        let locations = sources.iter().filter_map(|it| self.session.whole_location(&it.query));
-        locations.flat_map(of_source).collect()
+        let arguments = |source: &Source| {
+            let location = self.session.whole_location(&source.query).map(|it| quote_literal(&it));
+            location.or_else(|| Some(self.session.whole_source(source.names.first()?)?.1))
+        };
+        sources.iter().filter_map(arguments).flat_map(of_source).collect()
     }
 
     /// The first column of a query's result as strings. Empty if the query fails.

@@ -5,6 +5,7 @@
 //! FROM 'data/sa<Tab>                        paths
 //! FROM sa<Tab>                              tables, views, CTEs, reading functions
 //! SELECT re<Tab> FROM 'data/sales'          columns of that location, functions, keywords
+//! SELECT re<Tab>                            columns of all known tables, functions, keywords
 //! SELECT s.<Tab> FROM 'data/sales' s        columns of that alias
 //! SELECT http.st<Tab> FROM 'logs'           fields of that struct
 //! WHERE year = <Tab>                        values of that partition key

@@ -259,13 +259,17 @@ impl Completion {
         rank(found, word)
     }
 
-    /// The columns of all sources, and the aliases defined so far: `count(*) AS films`.
+    /// The columns of all sources, and the aliases defined so far: `count(*) AS films`. Until there
+    /// is a source, any known table may become one.
     fn columns_in_scope(&self, at: &Cursor<'_>) -> Vec<String> {
         let aliases = at.head.windows(2).filter(|pair| {
             pair[1].kind == Kind::Name && at.text_of(&pair[0]).eq_ignore_ascii_case("as")
         });
         let aliases = aliases.map(|pair| at.text_of(&pair[1]).trim_matches('"').to_string());
-        at.sources.iter().flat_map(|source| self.fields(source, &[])).chain(aliases).collect()
+        let is_open = at.sources.is_empty() && !at.word.is_empty();
+        let known = if is_open { self.known_sources() } else { Vec::new() };
+        let sources = at.sources.iter().chain(&known);
+        sources.flat_map(|source| self.fields(source, &[])).chain(aliases).collect()
     }
 }
 

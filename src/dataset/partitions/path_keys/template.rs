@@ -7,6 +7,7 @@ use std::borrow::Cow;
 
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::units::quote_literal;
+use swath_formats::compression::Compression;
 
 /// The value of the option `path_keys`.
 #[derive(Debug)]
@@ -76,6 +77,15 @@ impl PathTemplate {
             Some((file, directories)) => (directories, Some(file)),
             None => (&self.names, None),
         }
+    }
+
+    /// The values of the keys, if the last names of the path of a file match.
+    pub(crate) fn read_end<'a>(&self, path: &'a str) -> Option<Vec<&'a str>> {
+        let names = Vec::from_iter(Compression::strip_extension(path).split('/'));
+        let names = &names[names.len().checked_sub(self.names.len())?..];
+        let mut values = vec![""; self.keys.len()];
+        let mut pairs = self.names.iter().zip(names);
+        pairs.all(|(pattern, name)| pattern.matches(name, &mut values)).then_some(values)
     }
 
     /// The keys that the path of a directory can have, whatever is below it.

@@ -20,7 +20,7 @@ use crate::locations::sources::takes_locations;
 use crate::parser::cursor::{Cursor, Parse};
 use crate::statement::Statement;
 use crate::statement::copy::{
-    CopyInto, CopyTo, CopyValue, ExportDatabase, SHEET_PER_COLUMN, WrittenOptions,
+    CopyInto, CopyTo, CopyValue, ExportDatabase, KV_METADATA, SHEET_PER_COLUMN, WrittenOptions,
 };
 
 pub(super) fn parse_copy(parser: &mut Parser<'_>) -> Checked<Statement> {
@@ -248,6 +248,7 @@ fn parse_options(parser: &mut Parser<'_>, options: &mut WrittenOptions) -> Parse
             Token::LParen if is_partitions => options.partition_by = parse_list(parser)?,
             Token::LParen => values.push((name, CopyValue::Text(parse_list(parser)?.join(",")))),
             _ if is_partitions => options.partition_by = vec![parse_word(parser)?],
+            Token::LBrace if name == KV_METADATA => values.extend(parse_key_values(parser)?),
             Token::Mul => values.push((name, CopyValue::Text(parser.next_token().to_string()))),
             Token::Number(..) | Token::Minus => {
                 let sign = if parser.consume_token(&Token::Minus) { "-" } else { "" };
@@ -265,6 +266,22 @@ fn parse_options(parser: &mut Parser<'_>, options: &mut WrittenOptions) -> Parse
 
 pub(super) fn parse_list(parser: &mut Parser<'_>) -> Parse<Vec<String>> {
     parser.in_parens(|parser| parser.parse_comma_separated(parse_word))
+}
+
+/// `{key: 'value', ...}`, as an option `kv_metadata.key` for each pair.
+fn parse_key_values(parser: &mut Parser<'_>) -> Parse<Vec<(String, CopyValue)>> {
+    parser.advance_token();
+    let pairs = parser.parse_comma_separated(|parser| {
+        let key = parse_word(parser)?;
+        parser.expect_token(&Token::Colon)?;
+        let value = match parser.ahead(0) {
+            Token::Number(..) => CopyValue::Number(parser.parse_number_value()?.to_string()),
+            _ => CopyValue::Text(parse_word(parser)?),
+        };
+        Ok((format!("{KV_METADATA}.{key}"), value))
+    })?;
+    parser.expect_token(&Token::RBrace)?;
+    Ok(pairs)
 }
 
 /// A word, quoted or not, or a string.

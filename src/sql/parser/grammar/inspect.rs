@@ -102,6 +102,12 @@ pub(super) fn parse_alias_statement(parser: &mut Parser<'_>) -> Parse<Option<Sta
         (0..2).for_each(|_| parser.advance_token());
         return Ok(Some(Statement::ShowTables));
     }
+    if parser.is_ahead(0, PRAGMA) && is_word(parser.ahead(1), "version") {
+        (0..2).for_each(|_| parser.advance_token());
+        let version = build::text(concat!("v", env!("CARGO_PKG_VERSION")));
+        let version = build::item(version, build::name("library_version"));
+        return Ok(Some(build::select_query(build::select([version], [])).into()));
+    }
     if parser.is_ahead(0, SHOW) && is_word(parser.ahead(1), "databases") {
         (0..2).for_each(|_| parser.advance_token());
         let databases =
