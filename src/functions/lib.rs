@@ -163,7 +163,6 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         random::random(),
         random::seeded_random(),
         datetime::age(),
-        datetime::complete_months(),
         datetime::at_time_zone(),
         datetime::checked_format(),
         datetime::date_bin(),
@@ -177,6 +176,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         datetime::zoned_bucket(),
     ];
     operators::functions()
+        .chain(datetime::difference::functions())
         .chain(datetime::parts::functions())
         .chain(math::special::functions())
         .chain(utility::functions())

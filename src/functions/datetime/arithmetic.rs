@@ -1,5 +1,5 @@
-//! Timestamp arithmetic: `age`, whole months, `make_timestamp`, adding an interval in a time zone,
-//! and clamping to the nanosecond range.
+//! Timestamp arithmetic: `age`, `make_timestamp`, adding an interval in a time zone, and
+//! clamping to the nanosecond range.
 //!
 //! Months and days are added on the local calendar; the rest of an interval is elapsed time.
 
@@ -49,30 +49,6 @@ pub(crate) fn age() -> ScalarUDF {
     };
     let signature = Signature::any(2, Volatility::Immutable);
     SimpleScalarUDF::new_with_signature("age", signature, returned, Arc::new(ages)).into()
-}
-
-/// `swath_complete_months(from, to)`: the whole months between two timestamps, for `date_sub`.
-pub(crate) fn complete_months() -> ScalarUDF {
-    array_udf("swath_complete_months", vec![TIMESTAMP; 2], DataType::Int64, |arrays| {
-        let from = as_timestamp_microsecond_array(&arrays[0])?;
-        let times = from.iter().zip(as_timestamp_microsecond_array(&arrays[1])?);
-        let months = times.map(|(from, to)| match (from?, to?) {
-            (from, to) if from <= to => count_months(from, to),
-            (from, to) => count_months(to, from).map(|months| -months),
-        });
-        Ok(Arc::new(months.collect::<Int64Array>()))
-    })
-}
-
-/// The last day of a month completes the months that start on a later day of a longer one.
-fn count_months(early: i64, late: i64) -> Option<i64> {
-    const MICROS_PER_DAY: i64 = 86_400_000_000;
-    let date = |micros: i64| NaiveDate::from_epoch_days(micros.div_euclid(MICROS_PER_DAY) as i32);
-    let (from, to) = (date(early)?, date(late)?);
-    let months = (to.year() - from.year()) * 12 + to.month() as i32 - from.month() as i32;
-    let start = (from.day().min(to.num_days_in_month().into()), early.rem_euclid(MICROS_PER_DAY));
-    let is_incomplete = (to.day(), late.rem_euclid(MICROS_PER_DAY)) < start;
-    Some(i64::from(months) - i64::from(is_incomplete))
 }
 
 /// `make_timestamp(year, month, day, hour, minute, second)`. Invalid fields are an error.

@@ -29,7 +29,6 @@ use swath_common::zone_offsets::ZoneOffsets;
 use super::interval_trunc::truncate_intervals;
 use super::parts::unit_of_date_part;
 use super::{TIMESTAMP, nanos_per};
-use crate::errors::wrong_argument_type;
 
 /// `date_trunc(part, time)`: DataFusion's function, with a fallback to calendar arithmetic.
 pub fn date_trunc() -> ScalarUDF {
@@ -66,12 +65,7 @@ impl ScalarUDFImpl for DateTrunc {
             DataType::Interval(_) => Ok(DataType::Interval(IntervalUnit::MonthDayNano)),
             other if other.is_string() || other.is_null() => Ok(TIMESTAMP),
             DataType::Date32 | DataType::Date64 => Ok(TIMESTAMP),
-            other => {
-                let error = wrong_argument_type("date_trunc", "a date, time or timestamp", other);
-                let hint = "for 20240105 use strptime(x::VARCHAR, '%Y%m%d'); for seconds since \
-                            1970 use to_timestamp(x)";
-                Err(if other.is_numeric() { error.hint(hint) } else { error }.into())
-            }
+            other => Err(super::not_a_time("date_trunc", other).into()),
         }
     }
 

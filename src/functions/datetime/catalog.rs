@@ -52,32 +52,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
          start in years such as 2000.",
         "SELECT date_diff('month', DATE '2024-01-31', DATE '2024-02-01')")
         .aliases(&["datediff"])
-        .properties(&[TakesDatePart])
-        .macros(&[
-            "date_diff_millisecond(a, b) AS CAST(date_part('epoch', date_trunc('millisecond', b)) \
-             * 1000 - date_part('epoch', date_trunc('millisecond', a)) * 1000 AS BIGINT)",
-            "date_diff_decade(a, b) AS decade(b) - decade(a)",
-            "date_diff_century(a, b) AS year(b) // 100 - year(a) // 100",
-            "date_diff_millennium(a, b) AS year(b) // 1000 - year(a) // 1000",
-            "date_diff_isoyear(a, b) AS isoyear(b) - isoyear(a)",
-            "date_diff_microsecond(a, b) AS epoch_us(date_trunc('microsecond', b)) - \
-             epoch_us(date_trunc('microsecond', a))",
-            "date_diff_year(a, b) AS CAST(date_part('year', b) - date_part('year', a) AS BIGINT)",
-            "date_diff_quarter(a, b) AS CAST((date_part('year', b) - date_part('year', a)) * 4 + \
-             date_part('quarter', b) - date_part('quarter', a) AS BIGINT)",
-            "date_diff_month(a, b) AS CAST((date_part('year', b) - date_part('year', a)) * 12 + \
-             date_part('month', b) - date_part('month', a) AS BIGINT)",
-            "date_diff_week(a, b) AS CAST(trunc((date_part('epoch', date_trunc('day', b)) - \
-             date_part('epoch', date_trunc('day', a))) / 604800) AS BIGINT)",
-            "date_diff_day(a, b) AS CAST((date_part('epoch', date_trunc('day', b)) - \
-             date_part('epoch', date_trunc('day', a))) / 86400 AS BIGINT)",
-            "date_diff_hour(a, b) AS CAST((date_part('epoch', date_trunc('hour', b)) - \
-             date_part('epoch', date_trunc('hour', a))) / 3600 AS BIGINT)",
-            "date_diff_minute(a, b) AS CAST((date_part('epoch', date_trunc('minute', b)) - \
-             date_part('epoch', date_trunc('minute', a))) / 60 AS BIGINT)",
-            "date_diff_second(a, b) AS CAST(date_part('epoch', date_trunc('second', b)) - \
-             date_part('epoch', date_trunc('second', a)) AS BIGINT)",
-        ]),
+        .properties(&[TakesDatePart]),
     function("date_format(timestamp, format)", "Formats a date or time with % specifiers.",
         "SELECT date_format(DATE '2024-03-15', '%d.%m.%Y')"),
     function("date_part(part, date)",
@@ -91,29 +66,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
          subtracts an interval.",
         "SELECT date_sub('month', DATE '2024-01-20', DATE '2024-03-15')")
         .properties(&[TakesDatePart])
-        .macros(&[
-            "date_sub(x, width) AS x - width",
-            "date_sub_instant(x) AS CAST(date_trunc('microsecond', x) AS TIMESTAMP)",
-            "date_sub_month(a, b) AS swath_complete_months(date_sub_instant(a), date_sub_instant(b))",
-            "date_sub_year(a, b) AS date_sub_month(a, b) // 12",
-            "date_sub_isoyear(a, b) AS date_sub_year(a, b)",
-            "date_sub_decade(a, b) AS date_sub_month(a, b) // 120",
-            "date_sub_century(a, b) AS date_sub_month(a, b) // 1200",
-            "date_sub_millennium(a, b) AS date_sub_month(a, b) // 12000",
-            "date_sub_millisecond(a, b) AS date_diff_microsecond(a, b) // 1000",
-            "date_sub_microsecond(a, b) AS date_diff_microsecond(a, b)",
-            "date_sub_quarter(a, b) AS date_sub_month(a, b) // 3",
-            "date_sub_week(a, b) AS CAST(trunc((date_part('epoch', b) - date_part('epoch', a)) / \
-             604800) AS BIGINT)",
-            "date_sub_day(a, b) AS CAST(trunc((date_part('epoch', b) - date_part('epoch', a)) / \
-             86400) AS BIGINT)",
-            "date_sub_hour(a, b) AS CAST(trunc((date_part('epoch', b) - date_part('epoch', a)) / \
-             3600) AS BIGINT)",
-            "date_sub_minute(a, b) AS CAST(trunc((date_part('epoch', b) - date_part('epoch', a)) \
-             / 60) AS BIGINT)",
-            "date_sub_second(a, b) AS CAST(trunc(date_part('epoch', b) - date_part('epoch', a)) \
-             AS BIGINT)",
-        ]),
+        .macros(&["date_sub(x, width) AS x - width"]),
     function("date_trunc(part, timestamp)",
         "Rounds down to the start of a date part such as 'month' or 'hour'; an interval is rounded \
          towards zero.",
@@ -372,6 +325,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "yearweek(x) AS CAST(date_part('isoyear', x) * 100 + date_part('week', x) AS BIGINT)",
         ]),
     unlisted("swath_checked_format").properties(&[HiddenInExplain]),
-    unlisted("swath_complete_months"),
+    unlisted("swath_date_diff"),
+    unlisted("swath_date_sub"),
     unlisted("swath_within_reach").properties(&[HiddenInExplain]),
 ];

@@ -6,6 +6,7 @@ mod bucket;
 pub(crate) mod catalog;
 mod date_bin;
 mod date_part;
+pub mod difference;
 mod fast_parse;
 mod format;
 mod interval_trunc;
@@ -20,7 +21,7 @@ pub mod units;
 mod zoned_series;
 
 pub use arithmetic::{ADD_ZONED_INTERVAL, add_zoned_interval, clamp_to_nanos, shift_saturating};
-pub(crate) use arithmetic::{CLAMP_TO_NANOS, age, complete_months, make_timestamp};
+pub(crate) use arithmetic::{CLAMP_TO_NANOS, age, make_timestamp};
 pub use bucket::date_trunc;
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::logical_expr::{Coercion, Signature, TypeSignature, TypeSignatureClass};
@@ -31,14 +32,27 @@ pub(crate) use make_time::make_time;
 pub(crate) use normalize::with_late_offsets;
 pub use normalize::{date_of, instant_in_zone, time_of, timestamp_of};
 pub(crate) use parse::{strptime, try_strptime};
+use swath_common::error::Error;
 pub(crate) use time_zone::{AT_ROW_ZONE, start_of_day};
 pub use time_zone::{at_row_zone, at_time_zone};
 pub use to_char::CHECKED_FORMAT;
 pub(crate) use to_char::{checked_format, to_char};
 pub(crate) use zoned_series::zoned_series;
 
+use crate::errors::wrong_argument_type;
+
 /// The Arrow type of the SQL type TIMESTAMP.
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
+
+const MICROS_PER_DAY: i64 = 86_400_000_000;
+
+/// The error for an argument that is no date, time or timestamp.
+fn not_a_time(function: &str, given: &DataType) -> Error {
+    let error = wrong_argument_type(function, "a date, time or timestamp", given);
+    let hint = "for 20240105 use strptime(x::VARCHAR, '%Y%m%d'); for seconds since 1970 use \
+                to_timestamp(x)";
+    if given.is_numeric() { error.hint(hint) } else { error }
+}
 
 /// A signature of DataFusion with more forms. It casts every TIMESTAMPTZ to nanoseconds, which a
 /// form that takes the arguments as they are prevents.

@@ -19,7 +19,7 @@ use datafusion::logical_expr::{ColumnarValue, ScalarUDF};
 use swath_common::error::{Error, ErrorCode};
 use swath_common::zone::Zone;
 
-use super::TIMESTAMP;
+use super::{MICROS_PER_DAY, TIMESTAMP};
 use crate::array_function::array_udf;
 use crate::errors::{quote_value, wrong_argument_type};
 use crate::polymorphic_function::polymorphic_udf;
@@ -28,7 +28,6 @@ use crate::polymorphic_function::polymorphic_udf;
 /// is not in `valid`, a comma-separated list.
 pub const PART_NAME: &str = "swath_date_part_name";
 
-const MICROS_PER_DAY: i64 = 86_400_000_000;
 /// The Julian day number of 1970-01-01.
 const JULIAN_EPOCH: i64 = 2_440_588;
 

@@ -34,8 +34,7 @@ use crate::ast::visit::{flow, has, result, visit_expressions_mut, walk_mut};
 use crate::binder::has_columns;
 use crate::binder::identifiers::{name_parts, written_name};
 use crate::desugar::BY_TYPE;
-use crate::parser::markers::DIFF;
-use crate::parser::markers::{IN_ZONE_OF, UNPACK};
+use crate::parser::markers::{DIFF, UNPACK};
 use crate::statement::Statement;
 use crate::statement::table_names::without_main;
 
@@ -211,7 +210,7 @@ impl Expander<'_> {
                 }
                 return Ok(());
             }
-            _ => self.resolve_date_call(&lower, &mut name, &mut args)?,
+            _ => self.resolve_date_call(&lower, &mut name, &mut args),
         }
         let Some(Macro { args: names, definition: MacroDefinition::Expr(mut body), .. }) =
             self.instantiate(&name, args.len() + named.len())
@@ -285,23 +284,9 @@ impl Expander<'_> {
         function: &str,
         name: &mut ObjectName,
         args: &mut Vec<Expr>,
-    ) -> Result<()> {
+    ) {
         let string_of = |literal: &ValueWithSpan| literal.value.clone().into_string();
         match (function, &args[..]) {
-            ("date_diff" | "datediff", [_, _]) if self.find(name, 2).is_none() => {
-                return Err(date_parts::missing_part_error(function));
-            }
-            ("date_diff" | "datediff" | "date_sub" | "datesub", [part, _, _]) => {
-                let selected = date_parts::difference_macro(function, part);
-                *name = ObjectName::from(vec![Ident::new(selected)]);
-                if self.find(name, 2).is_none() {
-                    return Err(date_parts::invalid_part_error(function, part));
-                }
-                let in_zone = |time_arg: &Expr, other: &Expr| {
-                    build::call(IN_ZONE_OF, [time_arg.clone(), other.clone()])
-                };
-                *args = vec![in_zone(&args[1], &args[2]), in_zone(&args[2], &args[1])];
-            }
             ("date_part" | "datepart", [Expr::Value(part), _]) => {
                 if let Some(selected) = string_of(part).and_then(|part| extraction_macro(&part)) {
                     *name = ObjectName::from(vec![Ident::new(selected)]);
@@ -341,7 +326,6 @@ impl Expander<'_> {
             }
             _ => {}
         }
-        Ok(())
     }
 
     /// Moves the OVER, FILTER, DISTINCT and ORDER BY clauses of a call to the aggregates in the

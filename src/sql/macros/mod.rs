@@ -176,8 +176,6 @@ mod tests {
             "CREATE FUNCTION f(a INT) RETURNS BIGINT RETURN a + 1; SELECT f(x)",
             "SELECT CAST((CAST(x AS INT)) + 1 AS BIGINT)",
         );
-        check("SELECT date_diff('fortnight', a, b)", "invalid date part 'fortnight' for date_diff");
-        check("SELECT datediff(a, b)", "`datediff` requires a date part as its first argument");
         check("SELECT year(d)", "SELECT CAST(date_part('year', d) AS BIGINT)");
         check("SELECT max(x)", "SELECT max(x)");
         check(

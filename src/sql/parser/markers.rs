@@ -17,8 +17,6 @@ pub const PREFIX: &str = "__swath_";
 pub(crate) const LISTED: &str = "__swath_listed";
 /// Wraps a value, a NULL with the type of the column that it is assigned to, and its name.
 pub(crate) const ASSIGNED: &str = "__swath_assigned";
-/// Wraps two points in time, and gives the first, as a TIMESTAMPTZ if the second is one.
-pub(crate) const IN_ZONE_OF: &str = "__swath_in_zone_of";
 
 /// Wraps an operation with its written form; see `written_operations`.
 pub(crate) const WRITTEN: &str = "__swath_written";

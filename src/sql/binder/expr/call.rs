@@ -15,6 +15,7 @@ use swath_functions::cast::implicit;
 use swath_functions::cast::json_uuid::{TRY_UUID, UUID};
 use swath_functions::cast::table::decoded;
 use swath_functions::datetime::CHECKED_FORMAT;
+use swath_functions::datetime::difference::{DATE_DIFF, DATE_SUB};
 use swath_functions::list::push_front;
 use swath_functions::string::format::has_bare_decimal_precision;
 use swath_functions::{adapt_arguments, annotation};
@@ -31,7 +32,7 @@ use crate::binder::scope::Scope;
 use crate::binder::{Binder, Interrupt, Result, error_at};
 use crate::desugar::{BY_ROW_SHAPE, BY_TYPE, ROW_COMPARISON, ROW_SEARCH, TRIED_DIVISION};
 use crate::macros::MacroPart;
-use crate::parser::markers::{ASSIGNED, IN_ZONE_OF};
+use crate::parser::markers::ASSIGNED;
 use crate::types::explicit_casts::explicit_cast;
 use crate::types::implicit_casts;
 use crate::types::json_conversion::SqlType;
@@ -159,6 +160,11 @@ impl Binder<'_> {
         call: &ast::Function,
         scope: &Scope<'_>,
     ) -> Result<Option<Expr>> {
+        let state = self.state;
+        let is_registered = || {
+            state.scalar_functions().contains_key(name)
+                || state.aggregate_functions().contains_key(name)
+        };
         Ok(Some(match name {
             "unnest" | "unnest_outer" => match self.bind_unnest(call, scope)? {
                 (value, fields) if fields.is_empty() || arguments(call).len() > 1 => value,
@@ -171,19 +177,17 @@ impl Binder<'_> {
                     .into());
                 }
             },
-            "enum_code" | "enum_range"
-                if !self.state.scalar_functions().contains_key(name)
-                    && !self.state.aggregate_functions().contains_key(name) =>
-            {
+            "enum_code" | "enum_range" if !is_registered() => {
                 self.bind_enum_call(name, call, scope)?
+            }
+            "date_diff" | "datediff" if !is_registered() => {
+                self.bind_date_difference(DATE_DIFF, call, scope)?
+            }
+            "date_sub" | "datesub" if !is_registered() => {
+                self.bind_date_difference(DATE_SUB, call, scope)?
             }
             ASSIGNED => {
                 check_assigned(self.bind_exprs(positional_arguments(call)?, scope)?, scope)?
-            }
-            IN_ZONE_OF => {
-                let mut times = self.bind_exprs(positional_arguments(call)?, scope)?;
-                self.align_zones(&mut times, scope);
-                times.into_iter().next().unwrap_or_default()
             }
             // The format of `strftime` is never a template, so it needs no check.
             "swath_strftime" => {

@@ -8,6 +8,7 @@ mod access;
 mod aggregate;
 mod arguments;
 mod call;
+mod date_differences;
 mod enums;
 mod field_text;
 pub mod inferred_types;
