@@ -8,6 +8,7 @@ use std::sync::{LazyLock, OnceLock};
 use swath_functions::registry::macro_definitions;
 
 use super::{DefaultOrder, Macro, define_macros};
+use crate::ast::call_sites::mark_built_in;
 use crate::parser::parse;
 use crate::statement::Statement;
 
@@ -38,6 +39,7 @@ fn parse_definition(definition: &str) -> Macro {
     let defined = statements.first_mut().and_then(|statement| {
         // What `arg_min` means must not depend on the default order of a session.
         DefaultOrder::default().fill_sort_keys(statement);
+        mark_built_in(statement);
         let Statement::CreateMacro(create) = statement else { return None };
         define_macros(create).pop()
     });

@@ -4,12 +4,13 @@
 //! FILTER, DISTINCT and ORDER BY clauses of a call apply to the aggregates in the body.
 
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, DataType as SqlType, Expr, Function, FunctionArg, FunctionArgExpr,
     FunctionArgumentClause, FunctionArguments, Ident, MacroDefinition, NullTreatment, ObjectName,
-    TableFactor, ValueWithSpan, VisitorMut, WindowFrame, WindowFrameBound, WindowFrameUnits,
-    WindowType,
+    Spanned, TableFactor, ValueWithSpan, VisitorMut, WindowFrame, WindowFrameBound,
+    WindowFrameUnits, WindowType,
 };
 use datafusion::sql::sqlparser::tokenizer::Location;
 use swath_common::error::{Detail, Error, ErrorCode, Place, Result};
@@ -29,6 +30,7 @@ use super::switch::rewrite_switch;
 use super::variables::variable_value;
 use super::{DefaultOrder, Macro, Macros, hygiene};
 use crate::ast::build;
+use crate::ast::call_sites::is_written;
 use crate::ast::inspect::{arguments, is_called, only_arg, unparenthesized};
 use crate::ast::visit::{flow, has, result, visit_expressions_mut, walk_mut};
 use crate::binder::has_columns;
@@ -91,26 +93,36 @@ struct Expander<'a> {
 
 impl Expander<'_> {
     fn find(&self, name: &ObjectName, arg_count: usize) -> Option<&Macro> {
-        let key = (written_name(name).to_lowercase(), arg_count);
-        let builtin = || find_builtin(&key.0, arg_count).filter(|_| !self.is_replaced(&key.0));
-        self.session_macros.get(&key).map(|made| &**made).or_else(builtin).or_else(|| {
+        let lower = written_name(name).to_lowercase();
+        let builtin = || find_builtin(&lower, arg_count).filter(|_| !self.is_replaced(name));
+        self.find_in_session(name, arg_count).map(Arc::as_ref).or_else(builtin).or_else(|| {
             // Trailing parameters may have defaults.
-            self.session_macros
-                .iter()
-                .find(|((name, _), made)| {
-                    *name == key.0
-                        && made.args.len() > arg_count
-                        && made.args[arg_count..].iter().all(|arg| arg.default_expr.is_some())
-                })
-                .map(|(_, made)| &**made)
+            self.session_overloads(name).map(Arc::as_ref).find(|made| {
+                made.args.len() > arg_count
+                    && made.args[arg_count..].iter().all(|arg| arg.default_expr.is_some())
+            })
         })
     }
 
+    /// The macros of the session that a name may mean. A call that swath has made, in the body of
+    /// a built-in macro or for a piece of syntax, never means one of them.
+    fn session_overloads(&self, name: &ObjectName) -> impl Iterator<Item = &Arc<Macro>> + use<'_> {
+        let lower = written_name(name).to_lowercase();
+        let is_written = is_written(name);
+        let overloads = self.session_macros.range((lower.clone(), 0)..=(lower, usize::MAX));
+        overloads.map(|(_, made)| made).filter(move |made| is_written || made.is_table())
+    }
+
+    fn find_in_session(&self, name: &ObjectName, parameter_count: usize) -> Option<&Arc<Macro>> {
+        self.session_overloads(name).find(|made| made.args.len() == parameter_count)
+    }
+
     /// Whether a program's function or a macro takes the place of a built-in one.
-    fn is_replaced(&self, name: &str) -> bool {
-        has_property(name, Property::Replaceable)
-            && ((self.is_registered)(name)
-                || self.session_macros.keys().any(|(key_name, _)| key_name == name))
+    fn is_replaced(&self, name: &ObjectName) -> bool {
+        let lower = written_name(name).to_lowercase();
+        is_written(name)
+            && has_property(&lower, Property::Replaceable)
+            && ((self.is_registered)(&lower) || self.session_overloads(name).next().is_some())
     }
 
     /// Gives `s.f(x)` a name of one part if a macro of the session accepts that call. Otherwise it
@@ -118,10 +130,10 @@ impl Expander<'_> {
     fn unqualify_call(&self, expr: &mut Expr) {
         let macro_name = |qualified: ObjectName, call: &Function| {
             let name = without_main(qualified);
-            let key = written_name(&name).to_lowercase();
-            let is_found = self.session_macros.keys().any(|(key_name, _)| *key_name == key)
+            let is_found = self.session_overloads(&name).next().is_some()
                 && self.find(&name, arguments(call).len()).is_some();
-            is_found.then(|| if name.0.len() == 1 { name } else { Ident::new(key).into() })
+            let joined = || Ident::with_span(name.span(), written_name(&name).to_lowercase());
+            is_found.then(|| if name.0.len() == 1 { name.clone() } else { joined().into() })
         };
         match expr {
             Expr::Function(call) if call.name.0.len() > 1 => {
@@ -146,9 +158,8 @@ impl Expander<'_> {
     /// A copy of the macro that a call refers to.
     fn instantiate(&mut self, name: &ObjectName, arg_count: usize) -> Option<Macro> {
         let mut copy = self.find(name, arg_count)?.clone();
-        let key = (written_name(name).to_lowercase(), copy.args.len());
-        if let Some(defined) = self.session_macros.get(&key) {
-            self.used.insert(key, defined.clone());
+        if let Some(defined) = self.find_in_session(name, copy.args.len()).cloned() {
+            self.used.insert((written_name(name).to_lowercase(), copy.args.len()), defined);
             self.origins.mark(&mut copy);
             self.order.apply(&mut copy.args);
             self.order.apply(&mut copy.definition);
@@ -180,7 +191,7 @@ impl Expander<'_> {
             return Ok(());
         }
         rewrite_ordered_set(function);
-        if !self.is_replaced(&function.name.to_string().to_lowercase()) {
+        if !self.is_replaced(&function.name) {
             resolve_variadic_alias(function);
             choose_distinct_macro(function);
         }
@@ -219,9 +230,7 @@ impl Expander<'_> {
         };
         check_names(&name, &names, &named)?;
         // No built-in macro uses an argument inside a lambda or a subquery.
-        if self.session_macros.keys().any(|(key_name, _)| *key_name == lower)
-            && hygiene::may_capture(&body)
-        {
+        if self.session_overloads(&name).next().is_some() && hygiene::may_capture(&body) {
             for argument in args.iter_mut().chain(named.iter_mut().map(|(_, value)| value)) {
                 hygiene::annotate_argument(argument, self.expansion_count);
             }
@@ -279,12 +288,7 @@ impl Expander<'_> {
 
     /// Adjusts the name and the arguments of a call in which a literal decides what a date function
     /// means. `function` is the lower-case name.
-    fn resolve_date_call(
-        &self,
-        function: &str,
-        name: &mut ObjectName,
-        args: &mut Vec<Expr>,
-    ) {
+    fn resolve_date_call(&self, function: &str, name: &mut ObjectName, args: &mut Vec<Expr>) {
         let string_of = |literal: &ValueWithSpan| literal.value.clone().into_string();
         match (function, &args[..]) {
             ("date_part" | "datepart", [Expr::Value(part), _]) => {
@@ -300,15 +304,13 @@ impl Expander<'_> {
                 args.swap(0, 1);
             }
             // Spares the usual call the second form, which repeats the arguments.
-            ("strftime", [_, Expr::Value(_)])
-                if !self.session_macros.contains_key(&(function.to_string(), 2)) =>
-            {
+            ("strftime", [_, Expr::Value(_)]) if self.find_in_session(name, 2).is_none() => {
                 *name = build::object_name("strftime_value");
             }
             ("time_bucket", [width, rest @ ..]) => {
                 if let [_, start] = rest
                     && date_parts::is_time_zone(start)
-                    && !self.session_macros.contains_key(&(function.to_string(), 3))
+                    && self.find_in_session(name, 3).is_none()
                 {
                     *name = build::object_name("time_bucket_in_zone");
                 }

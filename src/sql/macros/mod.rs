@@ -3,7 +3,7 @@
 //! CREATE MACRO and CREATE FUNCTION ... RETURN define the macros of a session. The built-in macros
 //! provide functions that users of other engines expect; the function registry holds their
 //! definitions. A macro is identified by its name and its number of parameters, and a session's
-//! macro takes precedence over a built-in one.
+//! macro takes precedence over a built-in one in the calls that users write.
 
 mod arguments;
 mod builtin;
