@@ -30,10 +30,10 @@ use crate::ast::visit::walk_mut;
 
 /// A string literal.
 pub fn text(text: impl Into<String>) -> Expr {
-    Expr::Value(value(text.into()).into())
+    Expr::Value(text_value(text.into()).into())
 }
 
-fn value(text: String) -> Value {
+pub(crate) fn text_value(text: String) -> Value {
     if !is_misprinted(&text, '\'') {
         return Value::SingleQuotedString(text);
     }
@@ -124,7 +124,7 @@ pub(crate) fn minus_one() -> Expr {
 
 /// A typed literal such as `DATE '2024-01-31'`.
 pub(crate) fn typed_string(data_type: DataType, text: impl Into<String>) -> Expr {
-    let value = value(text.into()).into();
+    let value = text_value(text.into()).into();
     Expr::TypedString(TypedString { data_type, value, uses_odbc_syntax: false })
 }
 
@@ -529,7 +529,7 @@ pub(crate) fn make_printable(tree: &mut impl VisitMut) {
         type Break = ();
         fn pre_visit_value(&mut self, literal: &mut ValueWithSpan) -> ControlFlow<()> {
             if let Value::SingleQuotedString(text) = &mut literal.value {
-                literal.value = value(std::mem::take(text));
+                literal.value = text_value(std::mem::take(text));
             }
             ControlFlow::Continue(())
         }

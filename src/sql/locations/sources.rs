@@ -627,7 +627,7 @@ pub fn check_no_nested_statement(view: &Query) -> Result<()> {
 }
 
 /// The statement that a table holds as a string, if it is one such as `(DESCRIBE t)`.
-fn parse_nested_statement(table: &TableFactor) -> Option<Statement> {
+pub(crate) fn parse_nested_statement(table: &TableFactor) -> Option<Statement> {
     let TableFactor::Table { name, args: Some(args), .. } = table else { return None };
     let argument = args.args.first().filter(|_| is_marker(&name.to_string(), NESTED_STATEMENT))?;
     let text = match positional(argument)? {
