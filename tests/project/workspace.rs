@@ -34,6 +34,16 @@ fn every_crate_checks_for_overflow_in_a_release_build() {
     }
 }
 
+/// `cargo test` would skip the unit tests of a crate that is not a default member.
+#[test]
+fn the_default_members_are_the_crates_of_the_program() {
+    let roots = cargo_tree(&["--depth", "0"]);
+    let members = roots.iter().filter_map(|line| line.split_whitespace().next());
+    let members = BTreeSet::from_iter(members.map(str::to_string));
+    assert_eq!(members, BTreeSet::from_iter(our_crates_in("swath")));
+    assert!(!members.contains("swath-testing"), "a release build would compile it");
+}
+
 #[test]
 fn the_tests_share_the_build_of_the_program() {
     let features = |edges| cargo_tree(&["--edges", edges, "--format", "{p}: {f}"]);
