@@ -4,7 +4,6 @@
 //! These parsers run only on workbooks that calamine has accepted. They read no values, and stop at
 //! whatever they do not understand.
 
-mod compound_file;
 pub(super) mod element_search;
 pub(super) mod ods;
 pub(super) mod xls;
@@ -54,7 +53,7 @@ impl Metadata {
 pub(super) fn asks_for_recalculation(workbook: &Bytes) -> bool {
     let text = read_member(workbook, "xl/workbook.xml").unwrap_or_default();
     xml::tags(&text).any(|tag| {
-        tag.name == b"calcPr" && matches!(tag.attribute("fullCalcOnLoad"), Some("1" | "true"))
+        tag.name() == "calcPr" && matches!(tag.attribute("fullCalcOnLoad"), Some("1" | "true"))
     })
 }
 

@@ -14,51 +14,52 @@ use crate::excel::range::CellRange;
 const ROWS_MAX: u32 = 1 << 20;
 
 /// The number format of each data style and cell style, by name.
-type Styles<'a> = HashMap<&'a str, NumberFormat>;
+type Styles = HashMap<String, NumberFormat>;
 
 /// The metadata of the sheet at an index among all sheets.
 pub(in crate::excel) fn read(workbook: &Bytes, sheet_idx: usize) -> Option<Metadata> {
     let named = read_member(workbook, "styles.xml").unwrap_or_default();
     let content = read_member(workbook, "content.xml")?;
     let styles =
-        parse_styles(tags(&named).chain(tags(&content).take_while(|tag| tag.name != b"body")));
+        parse_styles(tags(&named).chain(tags(&content).take_while(|tag| tag.name() != "body")));
     let mut rest = tags(&content);
-    let is_sheet = |tag: &Tag<'_>| tag.name == b"table" && tag.attribute("name").is_some();
+    let is_sheet = |tag: &Tag<'_>| tag.name() == "table" && tag.attribute("name").is_some();
     let sheet = rest.by_ref().filter(is_sheet).nth(sheet_idx)?;
     let mut scan = SheetScan { styles, ..SheetScan::default() };
-    if !sheet.closes {
-        rest.take_while(|tag| tag.name != b"table").for_each(|tag| scan.visit(&tag));
+    if !sheet.closes() {
+        rest.take_while(|tag| tag.name() != "table").for_each(|tag| scan.visit(&tag));
     }
     Some(scan.metadata)
 }
 
-fn parse_styles<'a>(tags: impl Iterator<Item = Tag<'a>>) -> Styles<'a> {
-    let (mut styles, mut number_style) = (Styles::new(), None);
+fn parse_styles<'a>(tags: impl Iterator<Item = Tag<'a>>) -> Styles {
+    let mut styles = Styles::new();
+    let mut number_style: Option<String> = None;
     let mut cell_styles = Vec::new();
     for tag in tags {
-        let name = tag.attribute("name");
-        match tag.name {
-            b"number-style" => number_style = name,
-            b"number" if tag.opens => {
+        let name = tag.attribute("name").map(str::to_string);
+        match tag.name() {
+            "number-style" => number_style = name,
+            "number" if tag.opens() => {
                 let is_plain = tag.count("decimal-places").unwrap_or(0) == 0
                     && tag.attribute("grouping") != Some("true");
                 let digit_count = tag.count("min-integer-digits").filter(|_| is_plain);
                 let format = NumberFormat::padded(digit_count.unwrap_or(0) as usize);
-                styles.extend(number_style.map(|name| (name, format)));
+                styles.extend(number_style.clone().map(|name| (name, format)));
             }
-            b"time-style" if tag.attribute("truncate-on-overflow") == Some("false") => {
+            "time-style" if tag.attribute("truncate-on-overflow") == Some("false") => {
                 styles.extend(name.map(|name| (name, NumberFormat::Duration)));
             }
-            b"style" if tag.attribute("family") == Some("table-cell") => {
+            "style" if tag.attribute("family") == Some("table-cell") => {
                 let source =
                     tag.attribute("data-style-name").or(tag.attribute("parent-style-name"));
-                cell_styles.extend(name.zip(source));
+                cell_styles.extend(name.zip(source.map(str::to_string)));
             }
             _ => {}
         }
     }
     for (name, source) in cell_styles {
-        let format = styles.get(source).copied().unwrap_or_default();
+        let format = styles.get(&source).copied().unwrap_or_default();
         styles.insert(name, format);
     }
     styles
@@ -66,8 +67,8 @@ fn parse_styles<'a>(tags: impl Iterator<Item = Tag<'a>>) -> Styles<'a> {
 
 /// Follows the position through the tags of one sheet.
 #[derive(Default)]
-struct SheetScan<'a> {
-    styles: Styles<'a>,
+struct SheetScan {
+    styles: Styles,
     /// The default format of each column.
     column_formats: Vec<NumberFormat>,
     /// The rows and columns that the current row and cell stand for; both can be repeated.
@@ -78,32 +79,32 @@ struct SheetScan<'a> {
     metadata: Metadata,
 }
 
-impl SheetScan<'_> {
+impl SheetScan {
     fn visit(&mut self, tag: &Tag<'_>) {
         let advance = |previous: &Range<u32>, attribute: &str, max: u32| {
             previous.end..previous.end.saturating_add(tag.count(attribute).unwrap_or(1)).min(max)
         };
-        match tag.name {
-            b"table-column" if tag.opens => {
+        match tag.name() {
+            "table-column" if tag.opens() => {
                 let known = 0..self.column_formats.len() as u32;
                 let columns = advance(&known, "number-columns-repeated", COLUMNS_MAX);
                 let format = self.find_style(tag, "default-cell-style-name").unwrap_or_default();
                 self.column_formats.resize(columns.end as usize, format);
             }
-            b"table-row" if tag.opens => {
+            "table-row" if tag.opens() => {
                 self.rows = advance(&self.rows, "number-rows-repeated", ROWS_MAX);
                 self.columns = 0..0;
             }
-            b"table-cell" | b"covered-table-cell" => {
-                if tag.opens {
+            "table-cell" | "covered-table-cell" => {
+                if tag.opens() {
                     self.columns = advance(&self.columns, "number-columns-repeated", COLUMNS_MAX);
                     self.visit_cell(tag);
                 }
-                if tag.closes && self.is_uncomputed {
+                if tag.closes() && self.is_uncomputed {
                     self.metadata.uncomputed.extend(positions(&self.rows, &self.columns));
                 }
             }
-            b"p" => self.is_uncomputed = false,
+            "p" => self.is_uncomputed = false,
             _ => {}
         }
     }

@@ -1,8 +1,10 @@
 //! The number formats and formulas of a sheet in an xls file, from its BIFF records (MS-XLS).
 
 use std::collections::HashMap;
+use std::io::{Cursor, Read};
 
-use super::compound_file::read_stream;
+use cfb::CompoundFile;
+
 use super::{Metadata, decode_utf16, u16_at, u32_at};
 use crate::excel::number_format::NumberFormat;
 
@@ -21,7 +23,7 @@ const BIFF5: u16 = 0x0500;
 
 /// The metadata of the sheet at an index among all sheets.
 pub(in crate::excel) fn read(file: &[u8], sheet_idx: usize) -> Option<Metadata> {
-    let stream = read_stream(file, "Workbook").or_else(|| read_stream(file, "Book"))?;
+    let stream = read_workbook_stream(file)?;
     let is_biff5 = u16_at(&stream, 4)? == BIFF5;
     let (mut custom, mut format_ids, mut offsets) = (HashMap::new(), Vec::new(), Vec::new());
     for (kind, data) in substream(&stream) {
@@ -35,6 +37,15 @@ pub(in crate::excel) fn read(file: &[u8], sheet_idx: usize) -> Option<Metadata> 
     let find_format = |id: u16| custom.get(&id).copied().unwrap_or(NumberFormat::built_in(id));
     let styles: Vec<NumberFormat> = format_ids.into_iter().map(find_format).collect();
     read_cells(stream.get(*offsets.get(sheet_idx)?..)?, &styles)
+}
+
+/// The stream that holds the records. Excel 95 calls it `Book`.
+fn read_workbook_stream(file: &[u8]) -> Option<Vec<u8>> {
+    let mut container = CompoundFile::open(Cursor::new(file)).ok()?;
+    let name = if container.is_stream("Workbook") { "Workbook" } else { "Book" };
+    let mut bytes = Vec::new();
+    container.open_stream(name).ok()?.read_to_end(&mut bytes).ok()?;
+    Some(bytes)
 }
 
 fn read_cells(sheet: &[u8], styles: &[NumberFormat]) -> Option<Metadata> {

@@ -1,31 +1,45 @@
-//! A minimal XML scanner that yields tags and their attributes, and ignores text.
+//! The tags of an XML document and their attributes, without namespaces and without its text.
 
-use memchr::{memchr, memchr3, memmem};
+use std::borrow::Cow;
+
+use quick_xml::Reader;
+use quick_xml::events::Event;
+
+/// The parser keeps the name of each open element, so deeper nesting ends the document.
+const DEPTH_MAX: usize = 1 << 16;
 
 /// A start tag, an end tag or an empty element.
-pub(super) struct Tag<'a> {
-    /// The name without its namespace prefix.
-    pub(super) name: &'a [u8],
-    /// True for `<a>` and `<a/>`.
-    pub(super) opens: bool,
-    /// True for `</a>` and `<a/>`.
-    pub(super) closes: bool,
-    attributes: &'a [u8],
-}
+pub(super) struct Tag<'a>(Event<'a>);
 
-impl<'a> Tag<'a> {
-    /// The value of the first attribute with this name in any namespace. Entities are not expanded.
-    pub(super) fn attribute(&self, name: &str) -> Option<&'a str> {
-        let mut rest = self.attributes;
-        loop {
-            let (key, assignment) = rest.split_at(memchr(b'=', rest)?);
-            let (quote, quoted) = assignment[1..].trim_ascii_start().split_first()?;
-            let (value, after) = quoted.split_at(memchr(*quote, quoted)?);
-            if local_name(key.trim_ascii()) == name.as_bytes() {
-                return std::str::from_utf8(value).ok();
-            }
-            rest = &after[1..];
+impl Tag<'_> {
+    /// The name without its namespace prefix.
+    pub(super) fn name(&self) -> &str {
+        match &self.0 {
+            Event::Start(tag) | Event::Empty(tag) => tag.local_name().into_inner(),
+            Event::End(tag) => tag.local_name().into_inner(),
+            _ => "",
         }
+    }
+
+    /// True for `<a>` and `<a/>`.
+    pub(super) fn opens(&self) -> bool {
+        !matches!(self.0, Event::End(_))
+    }
+
+    /// True for `</a>` and `<a/>`.
+    pub(super) fn closes(&self) -> bool {
+        !matches!(self.0, Event::Start(_))
+    }
+
+    /// The value of the first attribute with this name in any namespace. Entities are not expanded.
+    pub(super) fn attribute(&self, name: &str) -> Option<&str> {
+        let (Event::Start(tag) | Event::Empty(tag)) = &self.0 else { return None };
+        let mut attributes = tag.attributes();
+        let mut valid = attributes.with_checks(false).map_while(Result::ok);
+        let found = valid.find(|it| it.key.local_name().into_inner() == name)?;
+        // The parser always borrows a value from its tag.
+        let Cow::Borrowed(value) = found.value else { return None };
+        Some(value)
     }
 
     /// The value of an attribute that is a count.
@@ -34,48 +48,26 @@ impl<'a> Tag<'a> {
     }
 }
 
-/// The tags of a document in order, up to its end or the first that is not terminated.
+/// The tags of a document in order, up to its end or its first syntax error.
 pub(super) fn tags(text: &[u8]) -> impl Iterator<Item = Tag<'_>> {
-    let mut rest = text;
+    let mut reader = Reader::from_reader(text);
+    // calamine accepts a workbook whose end tags do not match.
+    reader.config_mut().check_end_names = false;
+    let mut depth = 0_usize;
     std::iter::from_fn(move || {
-        loop {
-            rest = &rest[memchr(b'<', rest)? + 1..];
-            if rest.starts_with(b"!--") {
-                rest = &rest[memmem::find(rest, b"-->")?..];
-            } else if rest.starts_with(b"![CDATA[") {
-                rest = &rest[memmem::find(rest, b"]]>")?..];
-            } else {
-                let (inner, after) = rest.split_at(find_tag_end(rest)?);
-                rest = after;
-                return Some(parse_tag(inner));
+        while depth < DEPTH_MAX {
+            let event = reader.read_event().ok()?;
+            match event {
+                Event::Start(_) => depth += 1,
+                Event::End(_) => depth = depth.saturating_sub(1),
+                Event::Empty(_) => {}
+                Event::Eof => break,
+                _ => continue,
             }
+            return Some(Tag(event));
         }
+        None
     })
-}
-
-/// The offset of the first `>` that is not inside an attribute value.
-fn find_tag_end(text: &[u8]) -> Option<usize> {
-    let mut offset = 0;
-    loop {
-        offset += memchr3(b'>', b'"', b'\'', &text[offset..])?;
-        match text[offset] {
-            b'>' => return Some(offset),
-            quote => offset += memchr(quote, &text[offset + 1..])? + 2,
-        }
-    }
-}
-
-fn parse_tag(inner: &[u8]) -> Tag<'_> {
-    let opens = !inner.starts_with(b"/");
-    let closes = !opens || inner.ends_with(b"/");
-    let inner = inner.strip_prefix(b"/").or_else(|| inner.strip_suffix(b"/")).unwrap_or(inner);
-    let name_len = inner.iter().position(u8::is_ascii_whitespace).unwrap_or(inner.len());
-    let (name, attributes) = inner.split_at(name_len);
-    Tag { name: local_name(name), opens, closes, attributes }
-}
-
-fn local_name(name: &[u8]) -> &[u8] {
-    memchr(b':', name).map_or(name, |colon| &name[colon + 1..])
 }
 
 #[cfg(test)]
@@ -86,13 +78,20 @@ mod tests {
     fn tags_are_found_around_comments_and_quotes() {
         let text =
             br#"<x:a y:k = 'b>"c'><!-- <no> --><![CDATA[<no>]]><b j="k=" k="2"/></x:a><c k=""#;
-        let found: Vec<_> =
-            tags(text).map(|tag| (tag.name, tag.opens, tag.closes, tag.attribute("k"))).collect();
+        let found = Vec::from_iter(tags(text));
+        let found =
+            found.iter().map(|tag| (tag.name(), tag.opens(), tag.closes(), tag.attribute("k")));
         let expected = [
-            (&b"a"[..], true, false, Some("b>\"c")),
-            (&b"b"[..], true, true, Some("2")),
-            (&b"a"[..], false, true, None),
+            ("a", true, false, Some("b>\"c")),
+            ("b", true, true, Some("2")),
+            ("a", false, true, None),
         ];
-        assert_eq!(found, expected);
+        assert_eq!(Vec::from_iter(found), expected);
+    }
+
+    #[test]
+    fn only_the_depth_is_limited() {
+        assert_eq!(tags("<a>".repeat(2 * DEPTH_MAX).as_bytes()).count(), DEPTH_MAX);
+        assert_eq!(tags("<a></a>".repeat(DEPTH_MAX).as_bytes()).count(), 2 * DEPTH_MAX);
     }
 }
