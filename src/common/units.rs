@@ -3,6 +3,8 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use bytesize::ByteSize;
+
 use super::error::{Error, Result};
 
 /// The prefix of the columns that rewrites add. Neither `*` nor a hint shows them.
@@ -13,6 +15,8 @@ pub const STRUCT_FIELD: &str = "swath_field";
 pub const BOM: char = '\u{feff}';
 /// The same in UTF-8.
 pub const BOM_BYTES: &[u8] = "\u{feff}".as_bytes();
+/// Leaves room for sums of sizes.
+const SIZE_MAX_BYTES: u64 = 10_u64.pow(18);
 
 /// Whether a word means NULL in a numeric, date or boolean column of a text file.
 #[inline]
@@ -39,30 +43,15 @@ pub fn unique_names(names: impl IntoIterator<Item = String>) -> Vec<String> {
 /// # Errors
 /// When the string is not a number with a known unit.
 pub fn parse_bytes(text: &str) -> Result<usize> {
-    let trimmed = text.trim();
-    let split = trimmed.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(trimmed.len());
-    let (number, unit) = trimmed.split_at(split);
-    let factor: f64 = match unit.trim().to_ascii_lowercase().as_str() {
-        "" | "b" => 1.0,
-        "k" | "kb" => 1e3,
-        "m" | "mb" => 1e6,
-        "g" | "gb" => 1e9,
-        "t" | "tb" => 1e12,
-        "kib" => 1024.0,
-        "mib" => 1024.0 * 1024.0,
-        "gib" => 1024.0 * 1024.0 * 1024.0,
-        "tib" => 1024.0f64.powi(4),
-        _ => return Err(invalid_quantity("size", text, "512MB, 2GB or 1GiB")),
-    };
-    match number.parse::<f64>() {
-        Ok(number) if number * factor >= 1.0 && number * factor <= 1e18 => {
-            Ok((number * factor) as usize)
-        }
+    match text.trim().parse::<ByteSize>() {
+        Ok(ByteSize(bytes @ 1..=SIZE_MAX_BYTES)) => Ok(bytes as usize),
         _ => Err(invalid_quantity("size", text, "512MB, 2GB or 1GiB")),
     }
 }
 
 /// Parses a duration: `30s`, `1.5m`, `250ms`, `2h`. The default unit is seconds.
+///
+/// `humantime` would need a unit, read `5M` as five months, and panic on some large sums.
 ///
 /// # Errors
 /// When the string is not a number with a known unit.
@@ -145,10 +134,18 @@ mod tests {
 
     #[test]
     fn sizes_and_durations_read_as_written() {
-        assert_eq!(parse_bytes("512MB").expect("size"), 512_000_000);
-        assert_eq!(parse_bytes("1.5 GiB").expect("size"), 1_610_612_736);
-        assert!(parse_bytes("lots").is_err());
-        assert!(parse_bytes("0").is_err());
+        for (text, expected) in [
+            ("4096", 4096),
+            ("2k", 2000),
+            ("2.01 kb", 2010),
+            ("512MB", 512_000_000),
+            ("1.5 GiB", 1_610_612_736),
+        ] {
+            assert_eq!(parse_bytes(text).expect("size"), expected, "{text}");
+        }
+        for text in ["", "lots", "0", "0.5", "-1MB", "1e3", "99999999999999999999TB"] {
+            assert!(parse_bytes(text).is_err(), "{text}");
+        }
         assert_eq!(parse_duration("250ms").expect("duration"), Duration::from_millis(250));
         assert_eq!(parse_duration("2m").expect("duration"), Duration::from_secs(120));
         assert!(parse_duration("soon").is_err());
