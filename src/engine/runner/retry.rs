@@ -18,6 +18,7 @@ use swath_sql::locations::sources::Source;
 use swath_sql::params::Params;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::table_names::as_location;
+use swath_storage::backoff::Backoff;
 
 use super::suspended::Suspended;
 use super::{Runner, SessionParts, final_error};
@@ -41,8 +42,9 @@ const WIDENINGS_MAX: usize = 200;
 const CHANGES_MAX: usize = 5;
 /// Limit (Writing): Retries of a write because another one committed first
 const CONFLICTS_MAX: usize = 100;
-/// The longest wait before such a retry.
-const BACKOFF_MAX_MS: u64 = 500;
+/// The wait before such a retry.
+const BACKOFF: Backoff =
+    Backoff { first: Duration::from_millis(20), max: Duration::from_millis(500), jitter: 1.0 };
 /// Limit (Writing): Restarts of a load to find the files that it sets aside
 const BAD_FILES_MAX: usize = 1000;
 
@@ -203,9 +205,10 @@ impl Attempts {
 
     /// Writers that keep conflicting must not restart at the same moment.
     async fn back_off(&self) {
-        let conflict_count = self.counts.get(&Cause::Conflict).copied().unwrap_or(0);
-        let bound_ms = BACKOFF_MAX_MS.min(20 * conflict_count as u64);
-        tokio::time::sleep(Duration::from_millis(rand::random_range(0..=bound_ms))).await;
+        if let Some(&conflict_count) = self.counts.get(&Cause::Conflict) {
+            let retry_count = conflict_count.saturating_sub(1) as u32;
+            tokio::time::sleep(BACKOFF.choose_pause(retry_count)).await;
+        }
     }
 }
 

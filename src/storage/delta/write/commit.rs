@@ -18,13 +18,15 @@ use url::Url;
 
 use super::actions::now_ms;
 use super::{DeltaTable, Files, LiveFile, Operation, Transaction};
+use crate::backoff::Backoff;
 
 /// How many versions a writer tries to get.
 /// Limit (Tables): Attempts of a Delta write to commit among concurrent writers
 const ATTEMPTS_MAX: u32 = 200;
 /// How often the request for one version is sent while its outcome is unknown.
 const SENDS_MAX: u32 = 3;
-const BACKOFF_MAX_MS: u64 = 250;
+const BACKOFF: Backoff =
+    Backoff { first: Duration::from_millis(4), max: Duration::from_millis(250), jitter: 1.0 };
 
 /// How a commit ended, unless it is known to have failed.
 #[derive(Debug)]
@@ -251,6 +253,5 @@ fn sum_up(removed: &[LiveFile]) -> Replaced {
 
 /// Waits for a random time, whose bound doubles with each attempt.
 pub(super) fn back_off(attempt: u32) {
-    let bound_ms = 2_u64.saturating_pow(attempt.saturating_add(2)).min(BACKOFF_MAX_MS);
-    std::thread::sleep(Duration::from_millis(rand::random_range(0..=bound_ms)));
+    std::thread::sleep(BACKOFF.choose_pause(attempt));
 }

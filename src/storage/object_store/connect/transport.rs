@@ -30,6 +30,7 @@ use tokio::time::{sleep, timeout};
 
 use super::confined::build_client;
 use super::settings::Settings;
+use crate::backoff::Backoff;
 use crate::object_store::trace::Trace;
 use crate::object_store::{Inner, causes, reason};
 use crate::sandbox::Sandbox;
@@ -173,7 +174,8 @@ impl Retrying {
         limit: Duration,
     ) -> Result<HttpResponse, HttpError> {
         let mut started = Instant::now();
-        let mut backoff = limit / 450;
+        let backoff = Backoff { first: limit / 450, max: limit / 15, jitter: 0.5 };
+        let mut retry_count = 0;
         let mut wait = if request.method().is_safe() { self.transport.first_wait } else { limit };
         let mut is_first_upload = request.body().content_length() > SMALL_BODY_MAX_BYTES;
         loop {
@@ -198,15 +200,14 @@ impl Retrying {
                 let method = setback.has_response.then(|| request.method().clone());
                 return Err(fatal(self.health.give_up(&setback.cause, started.elapsed(), method)));
             }
-            let jittered = backoff.mul_f64(rand::random_range(0.5..1.0));
-            let pause = jittered.max(setback.retry_after).min(left);
+            let pause = backoff.choose_pause(retry_count).max(setback.retry_after).min(left);
             if let Some(trace) = self.transport.trace {
                 let (method, host) = (request.method(), request.uri().host().unwrap_or_default());
                 let (cause, pause) = (setback.cause, pause.as_millis());
                 trace(&format!("{method} to {host}: {cause}; retrying in {pause} ms"));
             }
             sleep(pause).await;
-            backoff = (backoff * 2).min(limit / 15);
+            retry_count += 1;
             wait = limit.saturating_sub(started.elapsed()).max(limit / 10);
         }
     }
