@@ -5,6 +5,7 @@
 
 pub mod archive;
 pub mod attachments;
+pub mod avro_blocks;
 pub mod backoff;
 pub mod catalog;
 pub mod column_mapping;

@@ -120,7 +120,7 @@ def test_manifests_with_other_compressions_and_many_blocks(swath, codec):
                 # An empty block.
                 writer.dump()
     done = swath.run(f"{SUM} 't'")
-    assert "feature: the Avro compression xz" in done.stderr if codec == "xz" else "6,23" in done.stdout, done
+    assert "6,23" in done.stdout, done
 
 
 @pytest.mark.parametrize("codec", CODECS)

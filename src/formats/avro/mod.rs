@@ -2,7 +2,7 @@
 //!
 //! Its reader ends without an error at a truncated block, ignores the sync markers, and never
 //! returns if a block has more bytes than its records need. So it gets only blocks that
-//! [`blocks`] has verified and decompressed.
+//! [`Blocks`] has verified and decompressed.
 
 mod blocks;
 mod rewrite;
@@ -19,8 +19,9 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::logical_type::LogicalType;
+use swath_storage::avro_blocks::{Blocks, Codec, SYNC_LEN};
 
-use self::blocks::{Blocks, Chunk, Codec, SYNC_LEN};
+use self::blocks::{Chunk, read_chunk};
 use self::schema::{Column, Schema};
 use super::compression::Compression;
 use super::csv::Depth;
@@ -118,7 +119,7 @@ impl FileFormat for AvroFormat {
         let locate = |column: &usize| decoder.columns.iter().position(|it| it == column);
         let sources = wanted.iter().map(|column| column.as_ref().and_then(locate)).collect();
         let batch_rows = request.batch_rows;
-        let mut next_batch = move || match blocks.next_chunk(batch_rows)? {
+        let mut next_batch = move || match read_chunk(&mut blocks, batch_rows)? {
             Some(chunk) => decoder.decode(&chunk).map(Some),
             None => Ok(None),
         };

@@ -1,29 +1,27 @@
-//! Avro object container files: the header and the blocks. The library decodes the records.
+//! The Avro files of a table: their header and schema. The library decodes the records.
 //!
 //! Its own file reader rejects names that Iceberg writers use, ends at an empty block, and takes a
 //! file that is cut off at the start of a block for complete.
 
 use std::collections::{HashMap, HashSet};
-use std::io::Read;
 
+use apache_avro::Schema;
 use apache_avro::reader::datum::GenericDatumReader;
 use apache_avro::types::Value;
-use apache_avro::{Codec, Schema};
-use bzip2::read::MultiBzDecoder;
+use arrow_avro::compression::CompressionCodec;
 use serde_json::Value as Json;
 use swath_common::error::Result;
 
-use super::source::METADATA_LEN_MAX_BYTES;
 use super::{invalid, unsupported};
+use crate::avro_blocks::{Blocks, Codec, SYNC_LEN};
 
 const MAGIC: &[u8] = b"Obj\x01";
-const SYNC_MARKER_LEN_BYTES: usize = 16;
 
 pub(super) struct AvroFile<'a> {
     name: &'a str,
     pub(super) schema: Schema,
     metadata: HashMap<String, Value>,
-    marker: &'a [u8],
+    marker: [u8; SYNC_LEN],
     blocks: &'a [u8],
 }
 
@@ -33,8 +31,7 @@ impl<'a> AvroFile<'a> {
         let mut rest = bytes.strip_prefix(MAGIC).ok_or_else(malformed)?;
         let header = read_value(&Schema::map(Schema::Bytes).build(), &mut rest);
         let Some(Value::Map(metadata)) = header else { return Err(malformed()) };
-        let (marker, blocks) =
-            rest.split_at_checked(SYNC_MARKER_LEN_BYTES).ok_or_else(malformed)?;
+        let (&marker, blocks) = rest.split_first_chunk::<SYNC_LEN>().ok_or_else(malformed)?;
         let Some(Value::Bytes(json)) = metadata.get("avro.schema") else { return Err(malformed()) };
         let mut json: Json = serde_json::from_slice(json).map_err(|_| malformed())?;
         Renamer::default().rename(&mut json);
@@ -56,13 +53,10 @@ impl<'a> AvroFile<'a> {
         let damaged = || invalid(self.name, "the Avro file is truncated or damaged");
         let reader = GenericDatumReader::builder(&self.schema).build();
         let reader = reader.map_err(|error| invalid(self.name, error))?;
-        let (mut rest, mut converted) = (self.blocks, Vec::new());
-        while !rest.is_empty() {
-            let count = read_length(&mut rest).ok_or_else(damaged)?;
-            let len_bytes = read_length(&mut rest).ok_or_else(damaged)?;
-            let (block, after) = rest.split_at_checked(len_bytes).ok_or_else(damaged)?;
-            rest = after.strip_prefix(self.marker).ok_or_else(damaged)?;
-            let block = self.decompress(block)?;
+        let mut blocks = Blocks::new(self.blocks, 0..u64::MAX, self.marker, self.find_codec()?);
+        let mut converted = Vec::new();
+        let mut block = Vec::new();
+        while let Some(count) = blocks.append_block(&mut block).map_err(|_| damaged())? {
             let mut records = block.as_slice();
             // Each record has at least one byte.
             for _ in 0..count.min(block.len()) {
@@ -72,35 +66,26 @@ impl<'a> AvroFile<'a> {
             if count > block.len() || !records.is_empty() {
                 return Err(damaged());
             }
+            block.clear();
         }
         Ok(converted)
     }
 
-    fn decompress(&self, block: &[u8]) -> Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        match self.property("avro.codec").unwrap_or("null") {
-            "bzip2" => {
-                let mut decoder = MultiBzDecoder::new(block).take(METADATA_LEN_MAX_BYTES);
-                decoder.read_to_end(&mut bytes).map_err(|error| invalid(self.name, error))?;
-            }
-            name => {
-                let unknown = |_| unsupported(self.name, format!("the Avro compression {name}"));
-                let codec = name.parse::<Codec>().map_err(unknown)?;
-                bytes.extend_from_slice(block);
-                codec.decompress(&mut bytes).map_err(|error| invalid(self.name, error))?;
-            }
-        }
-        Ok(bytes)
+    fn find_codec(&self) -> Result<Codec> {
+        Ok(match self.property("avro.codec").unwrap_or("null") {
+            "null" => None,
+            "deflate" => Some(CompressionCodec::Deflate),
+            "snappy" => Some(CompressionCodec::Snappy),
+            "zstandard" => Some(CompressionCodec::ZStandard),
+            "bzip2" => Some(CompressionCodec::Bzip2),
+            "xz" => Some(CompressionCodec::Xz),
+            name => return Err(unsupported(self.name, format!("the Avro compression {name}"))),
+        })
     }
 }
 
 fn read_value(schema: &Schema, bytes: &mut &[u8]) -> Option<Value> {
     GenericDatumReader::builder(schema).build().ok()?.read_value(bytes).ok()
-}
-
-fn read_length(bytes: &mut &[u8]) -> Option<usize> {
-    let Value::Long(length) = read_value(&Schema::Long, bytes)? else { return None };
-    length.try_into().ok()
 }
 
 /// Replaces the names in a schema that the Avro specification forbids. They are those of partition
