@@ -33,7 +33,6 @@ pub mod selection;
 pub mod sql_type;
 pub mod string_store;
 pub mod string_view;
-pub mod table_words;
 pub mod terminal;
 pub mod time_zone;
 #[cfg(feature = "tls")]

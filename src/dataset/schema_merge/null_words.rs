@@ -7,10 +7,10 @@ use std::collections::{BTreeSet, HashSet};
 
 use swath_common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use swath_common::sql_type::sql_type_name;
-use swath_common::table_words::is_missing;
 use swath_common::units::quote_literal;
 use swath_common::values::parse::DUMP_NULL;
 use swath_formats::csv::decode::ColumnSpec;
+use swath_formats::csv::table_words::is_missing;
 
 use super::column::Column;
 use super::shown_names;

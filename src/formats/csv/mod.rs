@@ -20,6 +20,7 @@ pub mod shape;
 pub(crate) mod simd;
 pub mod sniff;
 pub mod split;
+pub mod table_words;
 #[cfg(any(test, fuzzing))]
 pub mod test_support;
 mod tokenizer;

@@ -13,12 +13,12 @@ use std::io;
 use datafusion::arrow::array::{Array, AsArray, RecordBatch, StringViewArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Float64Type};
-use swath_common::table_words::{
-    is_dashes, is_row_count, is_sentence, is_unit, starts_like_remark, total_label,
-};
 use swath_formats::csv::shape::labels::{LABEL_CELLS_MAX, may_contain_label};
 use swath_formats::csv::shape::quoting::{is_plain_word, is_unmarkable_label};
 use swath_formats::csv::sniff::may_be_value;
+use swath_formats::csv::table_words::{
+    is_dashes, is_row_count, is_sentence, is_unit, starts_like_remark, total_label,
+};
 
 use crate::format::FileOptions;
 

@@ -2,7 +2,6 @@
 
 use swath_common::error::Suits;
 use swath_common::notes::{Doubt, Doubted, FileNote, NoteTag, RowsNote};
-use swath_common::table_words::{is_dashes, is_sentence};
 use swath_common::units::quote_literal;
 
 use super::footer::{self, Ending, Footer, Table};
@@ -21,6 +20,7 @@ use super::{
 use crate::csv::dialect::{CsvOptions, Dialect, TotalRows};
 use crate::csv::sniff::sample::Record;
 use crate::csv::sniff::votes::has_typed_value;
+use crate::csv::table_words::{is_dashes, is_sentence};
 
 /// Up to this many empty rows between the data rows are spacing, however small the table is.
 const SPACER_ROWS_MAX: usize = 3;

@@ -1,10 +1,9 @@
 //! Details: rows between the header and the data that describe a series. They are in doubt.
 
-use swath_common::table_words::is_missing;
-
 use super::columns::is_vacant;
 use super::sums::is_amount;
 use crate::csv::sniff::sample::Record;
+use crate::csv::table_words::is_missing;
 
 const DETAIL_ROWS_MAX: usize = 10;
 /// Fewer rows do not show that the first ones are different.

@@ -8,9 +8,6 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 use swath_common::error::Suits;
 use swath_common::notes::{Doubt, Doubted, FileNote, RowsNote};
-use swath_common::table_words::{
-    Label, is_dashes, is_description, is_row_count, is_sentence, starts_like_remark, total_label,
-};
 use swath_common::units::format_counted;
 
 use super::columns::{has_gap, is_typed, is_typed_value};
@@ -22,6 +19,9 @@ use super::{Excerpt, Shape, Verdict, trim_line_ending, with_keep_hint};
 use crate::csv::dialect::Dialect;
 use crate::csv::reader::RECORD_LEN_MAX_BYTES;
 use crate::csv::sniff::sample::Record;
+use crate::csv::table_words::{
+    Label, is_dashes, is_description, is_row_count, is_sentence, starts_like_remark, total_label,
+};
 
 /// The end of a file in which a footer is looked for.
 pub(super) const TAIL_LEN_BYTES: usize = 16 * 1024;

@@ -5,10 +5,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use swath_common::table_words::total_label;
-
 use crate::csv::dialect::Dialect;
 use crate::csv::simd::stems::Stems;
+use crate::csv::table_words::total_label;
 
 /// Each label contains one of these. A capital ASCII letter must start a word.
 #[rustfmt::skip]
@@ -133,7 +132,7 @@ pub(super) fn find_categories(dialect: &Dialect, text: &[u8]) -> Vec<Category> {
 
 #[cfg(test)]
 mod tests {
-    use swath_common::table_words::{EXPLICIT_LABELS, PLAIN_LABELS, STATISTIC_LABELS};
+    use crate::csv::table_words::{EXPLICIT_LABELS, PLAIN_LABELS, STATISTIC_LABELS};
 
     use super::*;
 

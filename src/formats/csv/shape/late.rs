@@ -6,8 +6,6 @@
 
 use std::ops::Range;
 
-use swath_common::table_words::{Label, total_label};
-
 use super::Shape;
 use super::columns::is_vacant;
 use super::labels::LabelFinder;
@@ -18,6 +16,7 @@ use super::sums::is_amount;
 use super::totals::{add_up, find_label, includes_group_name, is_beside};
 use crate::csv::dialect::Dialect;
 use crate::csv::sniff::sample::{Record, read_records};
+use crate::csv::table_words::{Label, total_label};
 
 /// Looks for the first row that may be a total.
 pub(in crate::csv) struct LabelWatch {

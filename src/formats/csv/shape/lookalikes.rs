@@ -3,7 +3,6 @@
 
 use serde::{Deserialize, Serialize};
 use swath_common::notes::{NoteTag, RowsNote};
-use swath_common::table_words::{Label, is_sentence};
 
 use super::Excerpt;
 use super::columns::{has_gap, is_typed};
@@ -12,6 +11,7 @@ use super::sums::{count_significant_digits, is_amount};
 use super::total_rows::{Total, find_total};
 use super::totals::find_label;
 use crate::csv::sniff::sample::Record;
+use crate::csv::table_words::{Label, is_sentence};
 use crate::{FileLayout, FormatDetails};
 
 /// A file records at most this many labels of each kind.

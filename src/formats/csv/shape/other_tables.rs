@@ -7,13 +7,13 @@ use std::collections::HashSet;
 
 use swath_common::error::Suits;
 use swath_common::notes::{Doubt, Doubted, FileNote};
-use swath_common::table_words::is_missing;
 use swath_common::units::BOM;
 
 use super::Excerpt;
 use super::columns::is_typed_value;
 use crate::csv::dialect::{CsvOptions, Dialect};
 use crate::csv::sniff::sample::Record;
+use crate::csv::table_words::is_missing;
 
 /// At most this many lines are considered as the header of another table.
 const HEADERS_MAX: usize = 12;

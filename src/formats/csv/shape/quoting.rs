@@ -5,13 +5,13 @@
 //! small result is marked only if a row would be lost or, in a file, be in doubt.
 
 use serde::{Deserialize, Serialize};
-use swath_common::table_words::total_label;
 
 use super::columns::is_typed_value;
 use super::forced_quotes::ForcedQuotes;
 use super::totals::find_label;
 use crate::csv::dialect::Dialect;
 use crate::csv::sniff::sample::Record;
+use crate::csv::table_words::total_label;
 
 /// The writer marks the first and the last row, however few there are.
 const MARKED_ROWS_MIN: usize = 2;

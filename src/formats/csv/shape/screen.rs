@@ -4,7 +4,6 @@
 
 use std::ops::Range;
 
-use swath_common::table_words::total_label;
 use swath_common::values::parse::digits::Digits;
 
 use super::Shape;
@@ -19,6 +18,7 @@ use super::sums::{Amount, EPSILON, ROUNDING_SHARE, count_significant_digits, par
 use super::totals::DISTINCTIVE_DIGITS_MIN;
 use crate::csv::dialect::Dialect;
 use crate::csv::sniff::grid::Grid;
+use crate::csv::table_words::total_label;
 
 impl Shape {
     /// The rules of this shape, for another file whose sample has only data rows.

@@ -1,10 +1,9 @@
 //! Subheaders: rows of dashes, units or further labels between the header and the data.
 
-use swath_common::table_words::{is_dashes, is_description, is_missing, is_unit, is_units_label};
-
 use super::Verdict;
 use super::columns::{has_gap, is_typed, is_typed_value, is_vacant};
 use crate::csv::sniff::sample::Record;
+use crate::csv::table_words::{is_dashes, is_description, is_missing, is_unit, is_units_label};
 
 const ROWS_MAX: usize = 3;
 /// Words that are not units are a header only above this many columns of numbers or dates.

@@ -8,8 +8,6 @@
 
 use std::ops::Range;
 
-use swath_common::table_words::{Label, is_missing, total_label};
-
 use super::Excerpt;
 use super::columns::is_vacant;
 use super::hierarchy::{self, Cell};
@@ -20,6 +18,7 @@ use super::sums::{
 use super::total_rows::{Locator, Total};
 use super::totals::{DISTINCTIVE_DIGITS_MIN, add_up};
 use crate::csv::sniff::sample::Record;
+use crate::csv::table_words::{Label, is_missing, total_label};
 
 /// This many digits match so rarely that an empty line after the row is evidence enough.
 const SET_APART_DIGITS_MIN: usize = 4;

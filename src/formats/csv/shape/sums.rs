@@ -1,8 +1,7 @@
 //! Running sums of the columns of a group of rows, to check whether another row is their total.
 
-use swath_common::table_words::is_missing;
-
 use super::columns::is_vacant;
+use crate::csv::table_words::is_missing;
 
 /// The notation is not known yet, so `1.200` is tried as 1.2 and as 1200.
 const DECIMAL_MARKS: [char; 2] = ['.', ','];

@@ -6,7 +6,6 @@
 
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::notes::FileNote;
-use swath_common::table_words::is_row_count;
 use swath_common::units::{format_bytes, format_counted};
 
 use super::footer::{Ending, Table, count_candidates, is_candidate};
@@ -17,6 +16,7 @@ use super::totals::{Totals, find_label, may_be_total};
 use super::{Excerpt, Shape};
 use crate::csv::dialect::{Dialect, TotalRows};
 use crate::csv::sniff::sample::{Record, read_records};
+use crate::csv::table_words::is_row_count;
 
 /// How many lines of a tail are tried as the start of a record.
 const ALIGNMENT_TRIES: usize = 8;

@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use swath_common::error::Suits;
 use swath_common::notes::{Doubt, Doubted, DoubtfulRow, FileNote, NoteKind, NoteTag, RowsNote};
-use swath_common::table_words::total_label;
 use swath_common::units::format_counted;
 
 use super::footer::Footer;
@@ -16,6 +15,7 @@ use super::totals::Totals;
 use super::{Excerpt, Shape, quote_record};
 use crate::csv::dialect::TotalRows;
 use crate::csv::sniff::sample::Record;
+use crate::csv::table_words::total_label;
 use crate::part_names::has_own_name;
 
 /// More than a note shows of a line.

@@ -7,8 +7,6 @@
 
 use std::collections::{HashMap, HashSet};
 
-use swath_common::table_words::{Label, is_row_count, total_label};
-
 use super::Excerpt;
 use super::columns::is_vacant;
 use super::footer::LINES_MAX;
@@ -19,6 +17,7 @@ use super::summary::Block;
 use super::sums::{Sums, count_significant_digits, is_amount};
 use super::total_rows::{Locator, Total};
 use crate::csv::sniff::sample::Record;
+use crate::csv::table_words::{Label, is_row_count, total_label};
 
 /// Subtotals may be nested this deep, including the grand total.
 const LEVEL_COUNT: usize = 5;

@@ -5,7 +5,6 @@
 //! score about the same, [`super::rival`] compares them.
 
 use swath_common::notes::{FileNote, NoteKind};
-use swath_common::table_words::is_sentence;
 use swath_common::units;
 
 use super::comments::sniff_comment;
@@ -18,6 +17,7 @@ use super::sample::{is_text_value, read_records, skip_lines, walk_records};
 use super::{lines, row_names};
 use crate::csv::dialect::{CsvOptions, Dialect, Padding};
 use crate::csv::shape::footer::strip_likely_footer;
+use crate::csv::table_words::is_sentence;
 use crate::csv::tokenizer::Field;
 
 /// The last is what Hive writes.

@@ -5,7 +5,6 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 use swath_common::notes::{FileNote, NoteKind, NoteTag};
-use swath_common::table_words::is_missing;
 
 use super::dialect::score;
 use super::header::{is_proven, may_be_value};
@@ -13,6 +12,7 @@ use super::header_search::PREAMBLE_RECORDS_MAX;
 use super::sample::Record;
 use crate::csv::dialect::{CsvOptions, Dialect};
 use crate::csv::shape::trim_line_ending;
+use crate::csv::table_words::is_missing;
 
 /// Fewer distinct bytes that are not ASCII fit many encodings.
 const TELLING_BYTES_MIN: u32 = 8;

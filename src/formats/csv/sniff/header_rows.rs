@@ -2,11 +2,10 @@
 
 use std::collections::HashSet;
 
-use swath_common::table_words::is_missing;
-
 use super::sample::{Record, is_text_value};
 use super::votes::{Votes, is_year};
 use crate::csv::shape::{is_mostly_typed, is_units_row};
+use crate::csv::table_words::is_missing;
 
 pub(super) fn is_name(cell: &str) -> bool {
     (is_year(cell) || is_text_value(cell)) && !is_missing(cell)

@@ -7,8 +7,6 @@
 use std::cell::OnceCell;
 use std::ops::Range;
 
-use swath_common::table_words::{is_description, is_sentence};
-
 use super::header::{has_header, is_series_of_integers};
 use super::header_rows::{has_names_over_values, is_name, merge_header_rows};
 use super::sample::Record;
@@ -16,6 +14,7 @@ use super::votes::{Votes, has_typed_value};
 use crate::csv::dialect::CsvOptions;
 use crate::csv::shape::other_tables::has_uniform_column;
 use crate::csv::shape::{is_mostly_typed, is_typed_value, is_units_row};
+use crate::csv::table_words::{is_description, is_sentence};
 
 /// Longer preambles are not looked for.
 pub(super) const PREAMBLE_RECORDS_MAX: usize = 50;

@@ -6,11 +6,10 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use swath_common::table_words::is_missing;
-
 use super::header::is_never_a_name;
 use super::sample::Record;
 use crate::csv::shape::{is_amount, is_typed_value};
+use crate::csv::table_words::is_missing;
 
 /// At most this many rows of units or labels lie between the names and the values.
 const LABEL_ROWS_MAX: usize = 5;

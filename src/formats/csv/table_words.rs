@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use super::units::is_usual_null_word;
+use swath_common::units::is_usual_null_word;
 
 /// A longer cell is a sentence, not a label.
 const LABEL_LEN_MAX_BYTES: usize = 60;
@@ -48,14 +48,14 @@ fn classify_words(cell: &str) -> Option<Label> {
 }
 
 #[rustfmt::skip]
-pub const PLAIN_LABELS: &[&str] = &[
+pub(super) const PLAIN_LABELS: &[&str] = &[
     "total", "totals", "sum", "summe", "gesamt", "insgesamt", "ergebnis", "totaal", "totale",
     "totali", "totales", "totaux", "totalt", "somme", "suma", "summa", "soma", "razem",
     "celkem", "toplam", "i alt", "yhteensä", "összesen", "Összesen", "итого", "Итого",
     "ИТОГО", "всего", "Всего", "ВСЕГО", "合計", "合计", "計", "합계",
 ];
 #[rustfmt::skip]
-pub const EXPLICIT_LABELS: &[&str] = &[
+pub(super) const EXPLICIT_LABELS: &[&str] = &[
     "grand total", "grand totals", "grand_total", "overall total", "sum total", "subtotal",
     "subtotals", "sub total", "sub-total", "gesamtsumme", "gesamtergebnis", "endsumme",
     "zwischensumme", "eindtotaal", "subtotaal", "total général", "sous-total",
@@ -63,7 +63,7 @@ pub const EXPLICIT_LABELS: &[&str] = &[
     "总计", "總計", "小計", "小计", "총계", "소계",
 ];
 #[rustfmt::skip]
-pub const STATISTIC_LABELS: &[&str] = &[
+pub(super) const STATISTIC_LABELS: &[&str] = &[
     "average", "avg", "mean", "min", "max", "minimum", "maximum", "count", "mittelwert",
     "durchschnitt", "anzahl", "moyenne", "gemiddelde", "promedio", "平均",
 ];
@@ -151,7 +151,7 @@ pub fn is_sentence(cell: &str) -> bool {
 
 /// Whether a cell has several words, as the question of a survey has, whatever numbers are among
 /// them.
-pub fn is_description(cell: &str) -> bool {
+pub(super) fn is_description(cell: &str) -> bool {
     cell.split_whitespace().filter(|word| word.starts_with(char::is_alphabetic)).count() >= 3
 }
 
@@ -177,7 +177,7 @@ pub fn is_missing(cell: &str) -> bool {
 }
 
 /// Whether a cell is what a row of units or types has in a column of strings.
-pub fn is_units_label(cell: &str) -> bool {
+pub(super) fn is_units_label(cell: &str) -> bool {
     is_listed(cell, "unit units einheit unité eenheid string text varchar")
 }
 
