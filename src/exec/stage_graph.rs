@@ -53,7 +53,7 @@ pub struct Stage {
     /// Its last operator, with all others below it.
     #[doc(hidden)]
     #[serde(skip)]
-    pub source: Source,
+    pub source: StageNode,
     /// Its output columns, for the descriptions of the stages that read them.
     #[doc(hidden)]
     #[serde(skip)]
@@ -63,7 +63,7 @@ pub struct Stage {
 /// Where rows within a stage come from.
 #[doc(hidden)]
 #[derive(Debug, Clone, PartialEq)]
-pub enum Source {
+pub enum StageNode {
     /// The stage with this number.
     Stage(usize),
     Operator(Box<Operator>),
@@ -78,7 +78,7 @@ pub struct Operator {
     pub mark: String,
     pub row_count: Option<u64>,
     pub seconds: Option<f64>,
-    pub inputs: Vec<Source>,
+    pub inputs: Vec<StageNode>,
     /// The position of the input whose rows stream through it: for a join, the probe side.
     pub main_input: usize,
 }
@@ -179,7 +179,7 @@ impl StageGraph {
 impl Stage {
     /// A stage of one task, without scans, estimates and metrics.
     #[doc(hidden)]
-    pub fn new(id: usize, source: Source, exchange: Exchange) -> Self {
+    pub fn new(id: usize, source: StageNode, exchange: Exchange) -> Self {
         let mut inputs = Vec::new();
         let mut pipelines = Vec::new();
         source.flatten(&mut inputs, &mut pipelines);
@@ -200,15 +200,15 @@ impl Stage {
     }
 }
 
-impl Source {
+impl StageNode {
     /// Adds to [`Stage::inputs`] and [`Stage::pipelines`].
     fn flatten(&self, stages: &mut Vec<usize>, pipelines: &mut Vec<Vec<String>>) {
         let operator = match self {
-            Source::Stage(id) => {
+            StageNode::Stage(id) => {
                 stages.push(*id);
                 return pipelines.push(vec![format!("stage {id}")]);
             }
-            Source::Operator(operator) => operator,
+            StageNode::Operator(operator) => operator,
         };
         operator.inputs.iter().for_each(|input| input.flatten(stages, pipelines));
         let rows = operator.row_count.map(|count| format!(" [{}]", format_counted(count, "row")));

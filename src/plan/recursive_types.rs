@@ -4,7 +4,7 @@ use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 
-use crate::field_text::{Source, find_sources};
+use crate::field_text::{ValueSource, find_sources};
 
 /// A scale that grows beyond this is that of a product, which gains digits in every iteration.
 const GROWING_SCALE_MAX: i8 = 18;
@@ -26,7 +26,7 @@ pub fn find_literal_columns(anchor: &LogicalPlan) -> Vec<bool> {
     let columns = anchor.schema().iter().map(|(table, field)| {
         let (column, own) = (Expr::from((table, field)), field.data_type());
         let is_alike =
-            |it: &Source<'_>| matches!(it, Source::Literal(it) if it.data_type() == *own);
+            |it: &ValueSource<'_>| matches!(it, ValueSource::Literal(it) if it.data_type() == *own);
         own.is_decimal() && find_sources(&column, &[anchor], &[]).iter().any(is_alike)
     });
     columns.collect()

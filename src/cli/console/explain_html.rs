@@ -99,7 +99,7 @@ fn write_entry(page: &mut String, entry: &Entry, total_seconds: f64) {
 #[cfg(test)]
 mod tests {
     use swath_exec::explain::Description;
-    use swath_exec::stage_graph::{Exchange, Operator, Source};
+    use swath_exec::stage_graph::{Exchange, Operator, StageNode};
 
     use super::*;
 
@@ -109,10 +109,10 @@ mod tests {
             let heading = format!("a < b in stage {id}");
             let operator = Operator {
                 description: Description { heading, details: Vec::new() },
-                inputs: inputs.iter().copied().map(Source::Stage).collect(),
+                inputs: inputs.iter().copied().map(StageNode::Stage).collect(),
                 ..Operator::default()
             };
-            Stage::new(id, Source::Operator(Box::new(operator)), exchange)
+            Stage::new(id, StageNode::Operator(Box::new(operator)), exchange)
         };
         let graph = StageGraph {
             stages: vec![

@@ -24,7 +24,7 @@ static DATAFUSION: LazyLock<HashMap<String, Arc<ScalarUDF>>> = LazyLock::new(|| 
 
 /// Where a function is found by its name.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-enum Source {
+enum FunctionSource {
     Registry,
     DataFusion,
     Internal,
@@ -34,14 +34,15 @@ enum Source {
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Recipe {
-    source: Source,
+    source: FunctionSource,
     time_zone: Option<String>,
     has_bounds: bool,
 }
 
 impl Recipe {
     /// What DataFusion does by itself for a function that is sent without a recipe.
-    const PLAIN: Recipe = Recipe { source: Source::Registry, time_zone: None, has_bounds: false };
+    const PLAIN: Recipe =
+        Recipe { source: FunctionSource::Registry, time_zone: None, has_bounds: false };
 
     /// `None` for a function that the user has registered, even under the name of a built-in one.
     fn find(wrapped: &ScalarUDF) -> Result<Option<Recipe>> {
@@ -49,12 +50,12 @@ impl Recipe {
         let recipe =
             |source, time_zone| Recipe { source, time_zone, has_bounds: has_bounds(wrapped) };
         if swath_functions::internal_function(function.name()).is_some() {
-            return Ok(Some(recipe(Source::Internal, None)));
+            return Ok(Some(recipe(FunctionSource::Internal, None)));
         }
         if let Some(base) = Decomposed::of_finalizer(function) {
-            return Ok(Some(recipe(Source::Finalizer(encode_origin(Some(base))?), None)));
+            return Ok(Some(recipe(FunctionSource::Finalizer(encode_origin(Some(base))?), None)));
         }
-        for source in [Source::Registry, Source::DataFusion] {
+        for source in [FunctionSource::Registry, FunctionSource::DataFusion] {
             let candidate = recipe(source, configured_zone(function));
             if candidate.build(function.name())?.is_some_and(|built| *built == *wrapped) {
                 return Ok(Some(candidate));
@@ -65,10 +66,10 @@ impl Recipe {
 
     fn build(&self, name: &str) -> Result<Option<Arc<ScalarUDF>>> {
         let found = match &self.source {
-            Source::Registry => registry().scalar_functions.get(name).cloned(),
-            Source::DataFusion => DATAFUSION.get(name).cloned(),
-            Source::Internal => swath_functions::internal_function(name).map(Arc::new),
-            Source::Finalizer(origin) => Some(Arc::new(decode_origin(origin)?.finalizer())),
+            FunctionSource::Registry => registry().scalar_functions.get(name).cloned(),
+            FunctionSource::DataFusion => DATAFUSION.get(name).cloned(),
+            FunctionSource::Internal => swath_functions::internal_function(name).map(Arc::new),
+            FunctionSource::Finalizer(origin) => Some(Arc::new(decode_origin(origin)?.finalizer())),
         };
         let Some(mut function) = found else { return Ok(None) };
         if self.time_zone.is_some() {

@@ -19,12 +19,12 @@ pub(super) type Files<'a> = [(&'a str, &'a FileLayout)];
 
 /// One column of one file, by their positions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Source {
+pub(super) struct ColumnPosition {
     pub(super) file: usize,
     position: usize,
 }
 
-impl Source {
+impl ColumnPosition {
     pub(super) fn column<'a>(self, files: &Files<'a>) -> &'a FileColumn {
         &files[self.file].1.columns[self.position]
     }
@@ -53,7 +53,7 @@ pub(super) struct MatchedColumn {
     /// The only spelling that matches, if other columns differ from it only by case.
     pub(super) source_name: Option<String>,
     /// In file order, and never empty. Only a JSON file can occur more than once.
-    pub(super) sources: Vec<Source>,
+    pub(super) sources: Vec<ColumnPosition>,
 }
 
 impl MatchedColumn {
@@ -73,12 +73,12 @@ pub(super) fn match_columns(
     spelling: &HashMap<String, String>,
     notes: &Notes,
 ) -> Result<Vec<MatchedColumn>> {
-    let mut groups: HashMap<String, Vec<Source>> = HashMap::new();
+    let mut groups: HashMap<String, Vec<ColumnPosition>> = HashMap::new();
     // Most files have the same names as the one before, so names are looked up once for each run.
     let mut start = 0;
     for run in files.chunk_by(|(_, one), (_, other)| have_same_names(one, other)) {
         for (position, column) in run[0].1.columns.iter().enumerate() {
-            let sources = (start..start + run.len()).map(|file| Source { file, position });
+            let sources = (start..start + run.len()).map(|file| ColumnPosition { file, position });
             groups.entry(column.name.to_lowercase()).or_default().extend(sources);
         }
         start += run.len();
@@ -116,9 +116,9 @@ pub(crate) fn have_same_names(one: &FileLayout, other: &FileLayout) -> bool {
 }
 
 /// Whether some row has two of these columns, whose names are equal apart from case.
-fn has_case_collision(sources: &[Source], files: &Files<'_>) -> bool {
+fn has_case_collision(sources: &[ColumnPosition], files: &Files<'_>) -> bool {
     let is_collision =
-        |source: Source| source.json_member(files).is_none_or(|key| key.has_case_twin);
+        |source: ColumnPosition| source.json_member(files).is_none_or(|key| key.has_case_twin);
     sources
         .windows(2)
         .any(|pair| pair[0].file == pair[1].file && pair.iter().copied().any(is_collision))
@@ -127,7 +127,7 @@ fn has_case_collision(sources: &[Source], files: &Files<'_>) -> bool {
 /// One column for each spelling. The first is called `name`.
 fn split_by_spelling(
     name: String,
-    sources: &[Source],
+    sources: &[ColumnPosition],
     files: &Files<'_>,
     taken: &mut HashSet<String>,
     notes: &Notes,
@@ -164,7 +164,7 @@ fn split_by_spelling(
 }
 
 /// Reports a JSON file whose objects spell one key in several ways.
-fn report_spellings(name: &str, sources: &[Source], files: &Files<'_>, notes: &Notes) {
+fn report_spellings(name: &str, sources: &[ColumnPosition], files: &Files<'_>, notes: &Notes) {
     let Some(pair) = sources.windows(2).find(|pair| pair[0].file == pair[1].file) else { return };
     let (file, [one, other]) =
         (files[pair[0].file].0, [0, 1].map(|idx| &pair[idx].column(files).name));

@@ -6,7 +6,7 @@
 use swath_formats::json::{Shape, shape_of};
 
 use super::TypeMismatches;
-use super::names::{Files, MatchedColumn, Source};
+use super::names::{ColumnPosition, Files, MatchedColumn};
 use crate::options::ReadOptions;
 
 /// The shape that fits the column in all files whose types are inferred, if some JSON file has
@@ -17,8 +17,9 @@ pub(super) fn merged_shape(
     options: &ReadOptions,
     type_mismatches: &mut TypeMismatches,
 ) -> Option<Shape> {
-    let is_nested =
-        |source: &Source| source.json_member(files).is_some_and(|key| key.shape.is_nested());
+    let is_nested = |source: &ColumnPosition| {
+        source.json_member(files).is_some_and(|key| key.shape.is_nested())
+    };
     if !column.sources.iter().any(is_nested) {
         return None;
     }

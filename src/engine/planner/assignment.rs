@@ -7,7 +7,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan};
 use swath_common::logical_type::LogicalType;
 use swath_formats::parquet::viewed;
 use swath_functions::cast::table::decoded;
-use swath_plan::field_text::{Reach, Source, trace};
+use swath_plan::field_text::{Reach, ValueSource, trace};
 use swath_sql::statement::table_names::quote_name;
 use swath_sql::types::assignment::TargetColumn;
 
@@ -57,8 +57,8 @@ impl AssignedQuery {
     /// The columns that must be stored unchanged: all of a load, and otherwise those that pass on
     /// the values of a file.
     pub(crate) fn find_exact_columns(&self, planner: &Planner<'_>) -> Vec<usize> {
-        let is_in_file = |source: &Source<'_>| match source {
-            Source::Column(scan, _) | Source::Part(scan, ..) => {
+        let is_in_file = |source: &ValueSource<'_>| match source {
+            ValueSource::Column(scan, _) | ValueSource::Part(scan, ..) => {
                 planner.find_scanned_source(&scan.table_name).is_some()
             }
             _ => false,

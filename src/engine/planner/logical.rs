@@ -13,7 +13,7 @@ use swath_common::error::{Error, Result};
 use swath_dataset::columns::field_text::{has_text_fields, scan_with_text};
 use swath_dataset::columns::logical_types::has_declared_logical_types;
 use swath_optimizer::field_text::{self, TextScans};
-use swath_plan::field_text::{Source, text_name};
+use swath_plan::field_text::{ValueSource, text_name};
 use swath_sql::binder::change::ChangedTable;
 use swath_sql::binder::identifiers::{self, is_same_name};
 use swath_sql::binder::inferred_types::InferredColumns;
@@ -53,7 +53,7 @@ impl Planner<'_> {
             has_text: |scan| source_as_provider(&scan.source).is_ok_and(|it| has_text_fields(&*it)),
             with_text: |scan| scan_with_text(scan, text_name),
             is_identifier: |scan, idx| {
-                find_fields(&[Source::Column(scan, idx)]).iter().any(|it| it.is_identifier())
+                find_fields(&[ValueSource::Column(scan, idx)]).iter().any(|it| it.is_identifier())
             },
             has_target: self.destination.is_table(),
             // SUMMARIZE shows the minimum and the maximum in standard format.

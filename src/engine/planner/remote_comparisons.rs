@@ -15,7 +15,7 @@ use swath_common::traverse::{Traverse, TraverseSubqueries};
 use swath_functions::json::unquote;
 use swath_functions::registry::{Property, has_property};
 use swath_plan::builders::columns_of;
-use swath_plan::field_text::{Reach, Source, call_parts, list_ordered_values, trace};
+use swath_plan::field_text::{Reach, ValueSource, call_parts, list_ordered_values, trace};
 use swath_plan::inspect::any_node;
 use swath_postgres::{PostgresTable, Use};
 use swath_sql::locations::compared::find_comparisons;
@@ -132,7 +132,7 @@ fn check_expr(expr: &Expr, inputs: &[&LogicalPlan]) -> Result<()> {
 /// Values that are compared with each other. Those of several columns are joined.
 fn check_group(value: Operand<'_>) -> Result<()> {
     let sources = find_sources(value);
-    let column_count = sources.iter().filter(|it| !matches!(it, Source::Literal(_))).count();
+    let column_count = sources.iter().filter(|it| !matches!(it, ValueSource::Literal(_))).count();
     check_use(value, if column_count > 1 { Use::Join } else { Use::Group })
 }
 
@@ -144,7 +144,7 @@ fn check_equality(operands: &[Operand<'_>]) -> Result<()> {
             let others = sources.iter().enumerate().filter(|(other, _)| *other != position);
             for other in others.flat_map(|(_, sources)| sources) {
                 let strings = match other {
-                    Source::Literal(value) => list_strings(value),
+                    ValueSource::Literal(value) => list_strings(value),
                     _ => {
                         report(&table, column, Use::Join)?;
                         continue;
@@ -167,7 +167,7 @@ fn report(table: &Arc<dyn TableProvider>, column: usize, usage: Use<'_>) -> Resu
     table.downcast_ref::<PostgresTable>().map_or(Ok(()), |table| table.check_use(column, usage))
 }
 
-fn find_sources<'a>((value, inputs): Operand<'a>) -> Vec<Source<'a>> {
+fn find_sources<'a>((value, inputs): Operand<'a>) -> Vec<ValueSource<'a>> {
     // JSON is unquoted to be compared with a string.
     let value = match call_parts(value) {
         Some((unquote::NAME, [document])) => document,
@@ -176,8 +176,8 @@ fn find_sources<'a>((value, inputs): Operand<'a>) -> Vec<Source<'a>> {
     trace(value, inputs, &[], Reach::Contents).sources
 }
 
-fn find_remote_column(source: &Source<'_>) -> Option<RemoteColumn> {
-    let Source::Column(scan, column) = source else { return None };
+fn find_remote_column(source: &ValueSource<'_>) -> Option<RemoteColumn> {
+    let ValueSource::Column(scan, column) = source else { return None };
     let table = source_as_provider(&scan.source).ok()?;
     table.is::<PostgresTable>().then_some((table, *column))
 }

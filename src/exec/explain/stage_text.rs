@@ -13,7 +13,7 @@ use swath_common::units::{format_bytes, format_count, format_counted};
 use swath_common::word_wrap::Lines;
 use unicode_width::UnicodeWidthStr;
 
-use crate::stage_graph::{Exchange, Measured, Placement, Source, Stage, StageGraph};
+use crate::stage_graph::{Exchange, Measured, Placement, Stage, StageGraph, StageNode};
 
 /// The width where there is no terminal.
 const WIDTH_DEFAULT: usize = 120;
@@ -54,13 +54,13 @@ pub fn list_entries(stage: &Stage) -> Vec<Entry> {
     entries
 }
 
-fn add_entries(source: &Source, depth: usize, entries: &mut Vec<Entry>) {
+fn add_entries(source: &StageNode, depth: usize, entries: &mut Vec<Entry>) {
     let operator = match source {
-        Source::Stage(id) => {
+        StageNode::Stage(id) => {
             let heading = format!("{}stage {id}", if depth == 0 { "from " } else { "" });
             return entries.push(Entry { depth, heading, ..Entry::default() });
         }
-        Source::Operator(operator) => operator,
+        StageNode::Operator(operator) => operator,
     };
     if let Some(input) = operator.inputs.get(operator.main_input) {
         add_entries(input, depth, entries);

@@ -28,7 +28,7 @@ use crate::ordered_coalesce;
 use crate::parquet_scan::FALLBACK_FILES;
 use crate::range_join::RangeJoinExec;
 use crate::shared_subplan::SharedSubplanExec;
-use crate::stage_graph::{Exchange, Operator, Placement, Scan, Source, Stage, StageGraph};
+use crate::stage_graph::{Exchange, Operator, Placement, Scan, Stage, StageGraph, StageNode};
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -94,16 +94,16 @@ impl StageSplitter {
     }
 
     /// Describes the operators of a stage from `node` down, and adds them to `nodes`.
-    fn walk(&mut self, node: &Plan, nodes: &mut Vec<Plan>, is_broadcast: bool) -> Source {
+    fn walk(&mut self, node: &Plan, nodes: &mut Vec<Plan>, is_broadcast: bool) -> StageNode {
         let node = skip_wrappers(node);
         if let Some((input, exchange)) = as_exchange(node, is_broadcast, &self.names) {
             let Some(shared) = node.downcast_ref().map(SharedSubplanExec::identity) else {
-                return Source::Stage(self.stage(&input, exchange, Some(node)));
+                return StageNode::Stage(self.stage(&input, exchange, Some(node)));
             };
             let known = self.shared.get(&shared).copied();
             let id = known.unwrap_or_else(|| self.stage(&input, exchange, None));
             self.shared.insert(shared, id);
-            return Source::Stage(id);
+            return StageNode::Stage(id);
         }
         let children = node.children();
         let broadcasts = SharedHashJoinExec::original(node)
@@ -112,7 +112,7 @@ impl StageSplitter {
         let inputs = match node.downcast_ref().and_then(HashAggregateExec::exchange) {
             Some(partitioning) => {
                 let exchange = partitioning_exchange(partitioning, &self.names.of_input(node));
-                vec![Source::Stage(self.stage(children[0], exchange, None))]
+                vec![StageNode::Stage(self.stage(children[0], exchange, None))]
             }
             None => (children.iter().enumerate())
                 .map(|(idx, child)| self.walk(child, nodes, broadcasts && idx == 0))
@@ -128,11 +128,11 @@ impl StageSplitter {
             operator.row_count = metrics.output_rows().map(|count| count as u64);
             operator.seconds = Some(operator_seconds(&metrics));
         }
-        Source::Operator(Box::new(operator))
+        StageNode::Operator(Box::new(operator))
     }
 }
 
-fn new_operator(node: &Plan, inputs: Vec<Source>, names: &ColumnNames) -> Operator {
+fn new_operator(node: &Plan, inputs: Vec<StageNode>, names: &ColumnNames) -> Operator {
     let is_join = SharedHashJoinExec::original(node).is_some()
         || node.is::<RangeJoinExec>()
         || node.is::<LoopJoinExec>();
@@ -148,7 +148,7 @@ fn new_operator(node: &Plan, inputs: Vec<Source>, names: &ColumnNames) -> Operat
 fn new_stage(
     id: usize,
     top: &Plan,
-    source: Source,
+    source: StageNode,
     exchange: Exchange,
     nodes: &[Plan],
     names: &ColumnNames,
@@ -201,17 +201,17 @@ fn walk_planned(
     nodes: &mut Vec<Plan>,
     input: &dyn Fn(&Plan) -> Option<usize>,
     names: &ColumnNames,
-) -> Source {
+) -> StageNode {
     let node = skip_wrappers(node);
     // A gather or merge of an input stage is already shown as the exchange of that stage.
     let gathered = || input(&as_exchange(node, false, names)?.0);
     if let Some(id) = input(node).or_else(gathered) {
-        return Source::Stage(id);
+        return StageNode::Stage(id);
     }
     let children = node.children().into_iter();
     let inputs = children.map(|child| walk_planned(child, nodes, input, names)).collect();
     nodes.push(Arc::clone(node));
-    Source::Operator(Box::new(new_operator(node, inputs, names)))
+    StageNode::Operator(Box::new(new_operator(node, inputs, names)))
 }
 
 /// The exchange that partitions rows with these columns.

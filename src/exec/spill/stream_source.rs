@@ -26,7 +26,10 @@ pub(crate) fn stream_source(
     order: Option<LexOrdering>,
 ) -> Result<Arc<dyn ExecutionPlan>> {
     let source = |batches| {
-        Arc::new(Source { schema: Arc::clone(schema), batches: Mutex::new(Some(batches)) }) as _
+        Arc::new(SingleUsePartition {
+            schema: Arc::clone(schema),
+            batches: Mutex::new(Some(batches)),
+        }) as _
     };
     let sources = streams.into_iter().map(source).collect();
     Ok(Arc::new(StreamingTableExec::try_new(
@@ -51,18 +54,18 @@ pub(crate) fn sort_stream(
     Ok(sort.execute(0, Arc::clone(context))?.boxed())
 }
 
-struct Source {
+struct SingleUsePartition {
     schema: SchemaRef,
     batches: Mutex<Option<Batches>>,
 }
 
-impl fmt::Debug for Source {
+impl fmt::Debug for SingleUsePartition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Source").finish_non_exhaustive()
+        f.debug_struct("SingleUsePartition").finish_non_exhaustive()
     }
 }
 
-impl PartitionStream for Source {
+impl PartitionStream for SingleUsePartition {
     fn schema(&self) -> &SchemaRef {
         &self.schema
     }

@@ -14,7 +14,7 @@ use datafusion::logical_expr::{Aggregate, Distinct, DistinctOn, Expr, LogicalPla
 use swath_common::traverse::Traverse;
 use swath_common::units::HIDDEN;
 use swath_plan::builders::{column, columns_of, projected};
-use swath_plan::field_text::{Source, find_sources};
+use swath_plan::field_text::{ValueSource, find_sources};
 use swath_plan::inspect::unaliased;
 
 use super::expr::if_not_null;
@@ -24,8 +24,8 @@ use super::{Rewriter, name_items};
 impl Rewriter<'_> {
     /// The text of a key of the node `original`, if that must keep its spellings apart.
     fn text_key(&self, key: &Expr, schema: &DFSchema, original: &LogicalPlan) -> Option<Expr> {
-        let is_identifier = |source: &Source<'_>| match source {
-            Source::Column(scan, column) => {
+        let is_identifier = |source: &ValueSource<'_>| match source {
+            ValueSource::Column(scan, column) => {
                 let is_matched = |it: &MatchedKey| {
                     it.column == *column && it.table == scan.table_name && it.node == *original
                 };

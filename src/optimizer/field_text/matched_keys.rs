@@ -9,7 +9,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Operator, Subqu
 use swath_common::traverse::Traverse;
 use swath_functions::cast::implicit::as_written;
 use swath_plan::builders::columns_of;
-use swath_plan::field_text::{Reach, Source, trace};
+use swath_plan::field_text::{Reach, ValueSource, trace};
 use swath_plan::inspect::any_node;
 
 use crate::tree::recurse;
@@ -95,7 +95,7 @@ fn follow(value: &Expr, scope: &[&LogicalPlan]) -> Vec<MatchedKey> {
         .nodes
         .retain(|it| matches!(it, Aggregate(_) | Distinct(_) | RecursiveQuery(_) | Window(_)));
     for source in passed.sources {
-        let Source::Column(scan, column) = source else { continue };
+        let ValueSource::Column(scan, column) = source else { continue };
         let key = |node| MatchedKey { node, table: scan.table_name.clone(), column };
         found.extend(passed.nodes.iter().copied().cloned().map(key));
     }

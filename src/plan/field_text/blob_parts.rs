@@ -7,7 +7,7 @@ use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
 use swath_common::nested_types::element_of;
 
-use super::{Source, find_sources};
+use super::{ValueSource, find_sources};
 
 /// A column of a table, and its type with BLOB for those strings.
 type BlobParts = (TableScan, usize, DataType);
@@ -29,8 +29,8 @@ pub fn find_blob_parts<'t>(
 fn visit(value: &Expr, query: &LogicalPlan, found: &mut Vec<BlobParts>) {
     for source in find_sources(value, &[query], &[]) {
         let (scan, column, path) = match source {
-            Source::Column(scan, column) => (scan, column, Vec::new()),
-            Source::Part(scan, column, path) => (scan, column, path),
+            ValueSource::Column(scan, column) => (scan, column, Vec::new()),
+            ValueSource::Part(scan, column, path) => (scan, column, path),
             _ => continue,
         };
         let own = scan.source.schema().field(column).data_type().clone();

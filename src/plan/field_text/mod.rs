@@ -19,7 +19,7 @@ use swath_functions::registry::{Property, has_property, written_name};
 
 pub use self::blob_parts::find_blob_parts;
 pub use self::nesting::{Nesting, with_strings_of};
-pub use self::sources::{Reach, Source, Trace, find_constant_time, find_sources, trace};
+pub use self::sources::{Reach, Trace, ValueSource, find_constant_time, find_sources, trace};
 pub use self::string_operands::{accepts_string, reads_as_string};
 
 /// The name of the column that holds the text of another.

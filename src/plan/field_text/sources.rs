@@ -17,7 +17,7 @@ use super::{passed_operands, printed_operand};
 use crate::work_table::WorkTable;
 
 /// Where some of the values of an expression come from.
-pub enum Source<'a> {
+pub enum ValueSource<'a> {
     /// With its position in the schema of the table.
     Column(&'a TableScan, usize),
     /// A field of the structs or maps in such a column, by its position at each level.
@@ -43,7 +43,7 @@ pub enum Reach {
 #[derive(Default)]
 pub struct Trace<'a> {
     /// Where the value starts.
-    pub sources: Vec<Source<'a>>,
+    pub sources: Vec<ValueSource<'a>>,
     /// The nodes that it passes.
     pub nodes: Vec<&'a LogicalPlan>,
     /// Whether the value is the sort key of a number that is kept as a string.
@@ -56,7 +56,7 @@ pub fn find_sources<'a>(
     value: &'a Expr,
     inputs: &[&'a LogicalPlan],
     anchors: &'a [(String, LogicalPlan)],
-) -> Vec<Source<'a>> {
+) -> Vec<ValueSource<'a>> {
     trace(value, inputs, anchors, Reach::Values).sources
 }
 
@@ -86,8 +86,8 @@ pub fn trace<'a>(
 /// The constant that decides which unit a timestamp needs, if it comes only from constants.
 pub fn find_constant_time(value: &Expr, inputs: &[&LogicalPlan]) -> Option<Expr> {
     let constants = find_sources(value, inputs, &[]).into_iter().map(|source| match source {
-        Source::ConstantTime(time) => Some(time.clone()),
-        Source::Literal(time) => Some(Expr::Literal(time.clone(), None)),
+        ValueSource::ConstantTime(time) => Some(time.clone()),
+        ValueSource::Literal(time) => Some(Expr::Literal(time.clone(), None)),
         _ => None,
     });
     let constants = constants.collect::<Option<Vec<_>>>()?.into_iter();
@@ -114,7 +114,7 @@ impl<'a> Search<'a> {
                 let found = inputs.iter().chain(self.outer.iter().rev()).find_map(|plan| {
                     Some((*plan, plan.schema().maybe_index_of_column(column)?, path.to_vec()))
                 });
-                self.found.sources.extend(found.is_none().then_some(Source::Computed));
+                self.found.sources.extend(found.is_none().then_some(ValueSource::Computed));
                 self.pending.extend(found);
             }
             Expr::ScalarSubquery(subquery) => {
@@ -124,17 +124,17 @@ impl<'a> Search<'a> {
             Expr::LambdaVariable(variable) => {
                 let mut names = self.parameters.iter().map(|(name, _)| *name);
                 let Some(at) = names.rposition(|name| *name == variable.name) else {
-                    return self.found.sources.push(Source::Computed);
+                    return self.found.sources.push(ValueSource::Computed);
                 };
                 let inner = self.parameters.split_off(at);
                 self.visit_expr(inner[0].1, path, inputs);
                 self.parameters.extend(inner);
             }
             Expr::Literal(value, _) if path.is_empty() => {
-                self.found.sources.push(Source::Literal(value));
+                self.found.sources.push(ValueSource::Literal(value));
             }
             _ if is_fine_literal(expr) || is_current_time(expr) => {
-                self.found.sources.push(Source::ConstantTime(expr));
+                self.found.sources.push(ValueSource::ConstantTime(expr));
             }
             Expr::Cast(cast) if cast.expr.as_literal().is_some() => {
                 self.visit_expr(&cast.expr, path, inputs);
@@ -167,7 +167,7 @@ impl<'a> Search<'a> {
             }
             _ => passed_operands(expr).into_iter().map(|it| (it, path.to_vec())).collect(),
         };
-        self.found.sources.extend(operands.is_empty().then_some(Source::Computed));
+        self.found.sources.extend(operands.is_empty().then_some(ValueSource::Computed));
         if operands.is_empty() && self.reach == Reach::Inputs {
             // The closure does not fail.
             let _ = expr.apply_children(|child| {
@@ -190,8 +190,8 @@ impl<'a> Search<'a> {
                 self.pending.extend(anchor.map(|(_, first)| (first, idx, path.to_vec())));
                 let column = scan.projection.as_ref().map_or(idx, |projection| projection[idx]);
                 return self.found.sources.push(match path {
-                    [] => Source::Column(scan, column),
-                    _ => Source::Part(scan, column, path.to_vec()),
+                    [] => ValueSource::Column(scan, column),
+                    _ => ValueSource::Part(scan, column, path.to_vec()),
                 });
             }
             LogicalPlan::Projection(projection) => projection.expr.get(idx),
@@ -219,7 +219,7 @@ impl<'a> Search<'a> {
         };
         match definition {
             Some(expr) => self.visit_expr(expr, path, &inputs),
-            None => self.found.sources.push(Source::Computed),
+            None => self.found.sources.push(ValueSource::Computed),
         }
     }
 }

@@ -6,14 +6,14 @@ use swath_dataset::columns::field_text::TextField;
 pub(crate) use swath_dataset::columns::field_text::{has_no_values, has_text_fields};
 use swath_dataset::columns::string_order::{Ordering, find_scanned_dataset};
 pub(crate) use swath_dataset::partitions::key_text::KeyText;
-use swath_plan::field_text::Source;
+use swath_plan::field_text::ValueSource;
 
 pub(crate) type Fields = Vec<TextField>;
 
 /// Those that have text or a notation of their own.
-pub fn find_fields(sources: &[Source<'_>]) -> Vec<TextField> {
-    let field = |source: &Source<'_>| {
-        let Source::Column(scan, column) = source else { return None };
+pub fn find_fields(sources: &[ValueSource<'_>]) -> Vec<TextField> {
+    let field = |source: &ValueSource<'_>| {
+        let ValueSource::Column(scan, column) = source else { return None };
         TextField::find(source_as_provider(&scan.source).ok()?.as_ref(), *column)
     };
     sources.iter().filter_map(field).collect()

@@ -10,7 +10,7 @@ use datafusion::prelude::SessionConfig;
 use datafusion::sql::sqlparser::ast;
 use swath_common::values::postgres::{DIMENSIONS_MAX, array_dimensions, parse_bytea, split_array};
 use swath_functions::cast::{from_string, implicit};
-use swath_plan::field_text::{Source, find_sources};
+use swath_plan::field_text::{ValueSource, find_sources};
 
 use super::implicit_casts::string_literal;
 
@@ -64,8 +64,8 @@ pub(crate) fn comes_from_bytea(
     config: &SessionConfig,
 ) -> bool {
     // Only a literal that stands for other bytes as a BLOB shows which is meant.
-    let differs = |source: &Source<'_>| {
-        let Source::Literal(literal) = source else { return false };
+    let differs = |source: &ValueSource<'_>| {
+        let ValueSource::Literal(literal) = source else { return false };
         let blob = from_string::cast_constant(literal, &DataType::Binary);
         let bytes = literal.try_as_str().flatten().and_then(parse_bytea);
         bytes.is_some() && blob != Some(ScalarValue::Binary(bytes))

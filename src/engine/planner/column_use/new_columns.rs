@@ -6,7 +6,7 @@
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_dataset::Dataset;
-use swath_plan::field_text::{Source, find_sources};
+use swath_plan::field_text::{ValueSource, find_sources};
 
 use super::{Inference, Inputs, cast_to_text};
 use crate::planner::assignment::Target;
@@ -47,7 +47,7 @@ impl Inputs {
     }
 
     /// The inference of a field, and whether it has no values.
-    fn inference_of(&self, source: &Source<'_>) -> Option<(&Inference, bool)> {
+    fn inference_of(&self, source: &ValueSource<'_>) -> Option<(&Inference, bool)> {
         let (dataset, column) = find_column(source)?;
         let origin = Origin { dataset: dataset.id, column };
         let found = self.columns.iter().find(|it| it.origin == origin)?;

@@ -17,7 +17,7 @@ use swath_common::units::quote_literal;
 use swath_dataset::Dataset;
 use swath_dataset::columns::field_text::has_notation;
 use swath_dataset::columns::string_order::{Ordering, Remedy, StringOrder, find_scanned_dataset};
-use swath_plan::field_text::{Reach, Source, list_ordered_values, trace};
+use swath_plan::field_text::{Reach, ValueSource, list_ordered_values, trace};
 
 use super::explain::explain_type_error;
 use super::{Inference, InferredColumn, Inputs};
@@ -135,10 +135,10 @@ fn find_misordered(node: &LogicalPlan) -> Option<Misordered> {
 }
 
 impl Misordered {
-    fn from_source(source: &Source<'_>) -> Option<Self> {
+    fn from_source(source: &ValueSource<'_>) -> Option<Self> {
         let (scan, column, path) = match source {
-            Source::Column(scan, column) => (*scan, *column, Vec::new()),
-            Source::Part(scan, column, path) => (*scan, *column, path.clone()),
+            ValueSource::Column(scan, column) => (*scan, *column, Vec::new()),
+            ValueSource::Part(scan, column, path) => (*scan, *column, path.clone()),
             _ => return None,
         };
         let dataset = find_scanned_dataset(scan)?;

@@ -20,7 +20,7 @@ use swath_dataset::Dataset;
 use swath_dataset::provider::DatasetTable;
 use swath_formats::csv::decode::ColumnSpec;
 use swath_functions::cast::table::decoded;
-use swath_plan::field_text::Source;
+use swath_plan::field_text::ValueSource;
 use swath_sql::binder::inferred_types::item_type;
 
 pub(super) use self::expr::Meeting;
@@ -436,8 +436,8 @@ pub(super) fn scanned_dataset(scan: &TableScan) -> Option<Arc<Dataset>> {
 }
 
 /// The dataset of a source, and the position of its column.
-pub(super) fn find_column(source: &Source<'_>) -> Option<(Arc<Dataset>, usize)> {
-    let (Source::Column(scan, column) | Source::Part(scan, column, _)) = source else {
+pub(super) fn find_column(source: &ValueSource<'_>) -> Option<(Arc<Dataset>, usize)> {
+    let (ValueSource::Column(scan, column) | ValueSource::Part(scan, column, _)) = source else {
         return None;
     };
     Some((scanned_dataset(scan)?, *column))

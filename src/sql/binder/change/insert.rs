@@ -11,7 +11,7 @@ use datafusion::datasource::empty::EmptyTable;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::sql::sqlparser::ast::Ident;
 use swath_common::error::{Error, ErrorCode};
-use swath_plan::field_text::{Source, find_sources};
+use swath_plan::field_text::{ValueSource, find_sources};
 
 use super::clauses::ResolvedClause;
 use super::merge::MergeSource;
@@ -178,7 +178,7 @@ fn has_order_of_file(rows: &LogicalPlan) -> bool {
     let find_position = |column: (Option<&TableReference>, &FieldRef)| {
         let value = Expr::from(column);
         find_sources(&value, &[rows], &[]).iter().find_map(|source| match source {
-            Source::Column(scan, position) if is_location_table(&scan.table_name) => {
+            ValueSource::Column(scan, position) if is_location_table(&scan.table_name) => {
                 Some(*position)
             }
             _ => None,

@@ -14,7 +14,7 @@ use swath_functions::cast::common_type::Context;
 use swath_functions::cast::from_string::cast_constant;
 use swath_functions::cast::implicit;
 use swath_functions::registry::{Property, has_property};
-use swath_plan::field_text::{Source, find_sources, reads_as_string, text_type};
+use swath_plan::field_text::{ValueSource, find_sources, reads_as_string, text_type};
 
 use super::unify::Operand;
 use crate::binder::scope::Scope;
@@ -102,10 +102,10 @@ impl Binder<'_> {
 }
 
 /// All values, if they are literals.
-pub(super) fn string_literals(sources: &[Source<'_>]) -> Option<BTreeSet<String>> {
+pub(super) fn string_literals(sources: &[ValueSource<'_>]) -> Option<BTreeSet<String>> {
     let mut literals = BTreeSet::new();
     for source in sources {
-        let Source::Literal(value) = source else { return None };
+        let ValueSource::Literal(value) = source else { return None };
         literals.extend(value.try_as_str().flatten().map(str::to_string));
     }
     Some(literals)

@@ -12,7 +12,7 @@
 use datafusion::logical_expr::Expr;
 use swath_common::values::parse::SignedNumber;
 use swath_functions::string::number_key::{self, TO_KEY, TO_KEY_AND_TEXT};
-use swath_plan::field_text::{Reach, Source, trace};
+use swath_plan::field_text::{Reach, ValueSource, trace};
 
 use crate::binder::scope::Scope;
 use crate::locations::fields::has_number_strings;
@@ -60,16 +60,16 @@ fn are_number_strings(operands: &[Expr], scope: &Scope<'_>) -> bool {
         if found.is_number_key || !found.sources.iter().all(is_number) {
             return false;
         }
-        has_column |= found.sources.iter().any(|it| !matches!(it, Source::Literal(_)));
+        has_column |= found.sources.iter().any(|it| !matches!(it, ValueSource::Literal(_)));
     }
     has_column && operands.iter().all(|operand| scope.logical_type_of(operand).is_none())
 }
 
-fn is_number(source: &Source<'_>) -> bool {
+fn is_number(source: &ValueSource<'_>) -> bool {
     match source {
-        Source::Column(scan, column) => has_number_strings(scan, *column, &[]),
-        Source::Part(scan, column, path) => has_number_strings(scan, *column, path),
-        Source::Literal(value) => {
+        ValueSource::Column(scan, column) => has_number_strings(scan, *column, &[]),
+        ValueSource::Part(scan, column, path) => has_number_strings(scan, *column, path),
+        ValueSource::Literal(value) => {
             value.is_null() || value.try_as_str().flatten().and_then(SignedNumber::parse).is_some()
         }
         _ => false,

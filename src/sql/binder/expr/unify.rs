@@ -18,7 +18,7 @@ use swath_functions::cast::implicit::{self, Mode, Modes};
 use swath_functions::cast::table::{TypeClass, decoded};
 use swath_functions::datetime::units::{choose_unit, has_nanos, is_far};
 use swath_functions::json::{unquote, variant};
-use swath_plan::field_text::{Source, find_constant_time, find_sources};
+use swath_plan::field_text::{ValueSource, find_constant_time, find_sources};
 
 use super::field_text::string_literals;
 use crate::binder::plans::column_at;
@@ -106,7 +106,7 @@ impl Operand {
         }
         let find = || find_sources(&self.value, &[rows], &[]);
         let Some(sources) = self.is_string().then(find) else { return };
-        if matches!(sources[..], [Source::Column(scan, at)] if has_no_values(scan, at)) {
+        if matches!(sources[..], [ValueSource::Column(scan, at)] if has_no_values(scan, at)) {
             self.replace(other.clone(), |value| Mode::Lossless.cast(value, other.clone()));
         } else if let Some(all) = string_literals(&sources) {
             // A label decides the type, or else a time of day.

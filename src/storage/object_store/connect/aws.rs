@@ -8,7 +8,7 @@ use object_store::aws::{
 use object_store::{Certificate, ClientOptions, ObjectStore};
 use swath_common::error::{Error, Result};
 
-use super::aws_credentials::{Provider, Source, check_header_safe};
+use super::aws_credentials::{CredentialSource, Provider, check_header_safe};
 use super::aws_profile::{PROFILE_NAMES, Profile};
 use super::aws_region::{RegionConnector, is_region};
 use super::settings::{Settings, endpoint_url};
@@ -33,7 +33,7 @@ enum Identity {
     Anonymous,
     /// object_store finds all it needs in the settings.
     Configured,
-    Provided(Source),
+    Provided(CredentialSource),
 }
 
 pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStore>> {
@@ -158,25 +158,25 @@ fn choose_identity(settings: &Settings, profile: &Profile) -> Result<Identity> {
         check_header_safe(settings.get(KEY_ID), settings.first(&TOKEN_NAMES))?;
         return Ok(Identity::Configured);
     }
-    let from_profile = || Identity::Provided(Source::Profile(settings.clone()));
+    let from_profile = || Identity::Provided(CredentialSource::Profile(settings.clone()));
     let from = |source| if finds { Identity::Provided(source) } else { Identity::Configured };
     Ok(if settings.first(&PROFILE_NAMES).is_some() {
         profile.require_credentials()?;
         from_profile()
     } else if require_together(settings, ROLE, WEB_TOKEN)? {
-        from(Source::WebIdentity)
+        from(CredentialSource::WebIdentity)
     } else if finds && profile.has_credentials() {
         from_profile()
     } else if settings.has(CONTAINER_PATH) || settings.has(CONTAINER_URL) {
-        from(Source::Container)
+        from(CredentialSource::Container)
     } else if settings.flag("aws_ec2_metadata_disabled")? == Some(true) {
         Identity::Anonymous
     } else if finds && settings.has("aws_ec2_metadata_service_endpoint") {
-        Identity::Provided(Source::Instance)
+        Identity::Provided(CredentialSource::Instance)
     } else if settings.first(&INSTANCE_NAMES).is_some() || skips_signature == Some(false) {
         Identity::Configured
     } else if finds && environment::is_ec2() {
-        Identity::Provided(Source::Instance)
+        Identity::Provided(CredentialSource::Instance)
     } else {
         Identity::Anonymous
     })

@@ -39,7 +39,7 @@ const RENEWAL_MARGIN: Duration = Duration::from_secs(300);
 const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
 /// Where credentials come from. aws-config reads the details from the environment.
-pub(super) enum Source {
+pub(super) enum CredentialSource {
     Profile(Settings),
     WebIdentity,
     Container,
@@ -71,7 +71,7 @@ impl CredentialCache {
 
 /// Loads credentials from one source, and keeps them until they are due for renewal.
 pub(super) struct Provider {
-    source: Source,
+    source: CredentialSource,
     config: ProviderConfig,
     timeout: Duration,
     state: tokio::sync::Mutex<State>,
@@ -97,7 +97,7 @@ impl fmt::Debug for Provider {
 
 impl Provider {
     pub(super) fn new(
-        source: Source,
+        source: CredentialSource,
         region: &str,
         options: &ClientOptions,
         timeout: Duration,
@@ -145,7 +145,7 @@ impl Provider {
         let credentials = match loaded {
             Ok(Ok(credentials)) => credentials,
             Ok(Err(CredentialsError::CredentialsNotLoaded(_)))
-                if matches!(self.source, Source::Instance) =>
+                if matches!(self.source, CredentialSource::Instance) =>
             {
                 return Ok(None);
             }
@@ -172,7 +172,7 @@ impl Provider {
     fn open_source(&self) -> Result<(Box<dyn ProvideCredentials>, String, String)> {
         let config = &self.config;
         let (provider, origin, hint): (Box<dyn ProvideCredentials>, _, _) = match &self.source {
-            Source::Profile(settings) => {
+            CredentialSource::Profile(settings) => {
                 let profile = Profile::load(settings)?;
                 let name = &profile.name;
                 let provider = ProfileFileCredentialsProvider::builder()
@@ -188,17 +188,17 @@ impl Provider {
                 };
                 return Ok((Box::new(provider.build()), format!("the profile '{name}'"), hint));
             }
-            Source::WebIdentity => (
+            CredentialSource::WebIdentity => (
                 Box::new(WebIdentityTokenCredentialsProvider::builder().configure(config).build()),
                 "the web identity token",
                 "check AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE",
             ),
-            Source::Container => (
+            CredentialSource::Container => (
                 Box::new(EcsCredentialsProvider::builder().configure(config).build()),
                 "the container",
                 "check the role of the container and the AWS_CONTAINER_* variables",
             ),
-            Source::Instance => (
+            CredentialSource::Instance => (
                 Box::new(ImdsCredentialsProvider::builder().configure(config).build()),
                 "the instance metadata service",
                 "check the role of the instance; for public data, set AWS_SKIP_SIGNATURE=true",
