@@ -329,12 +329,12 @@ pub use {arrow, chrono, datafusion, object_store};
 pub mod cluster {
     pub use swath_cluster::{
         ExecutorOptions, Key, Member, PORT_DEFAULT, Running, SchedulerOptions, configure,
-        optimizer_rules, run_executor, run_executor_with_writes, run_scheduler,
+        optimizer_rules, run_executor, run_scheduler,
     };
 }
 
 /// Internals for the binary, the tests and the fuzz targets. They may change in any release, except
-/// for what the fields of `cluster::ExecutorOptions` need.
+/// for `Objects`, which `cluster::ExecutorOptions` needs.
 #[doc(hidden)]
 pub mod parts {
     pub use swath_common::secrets::mask_secrets;
@@ -342,9 +342,9 @@ pub mod parts {
     pub use swath_common::zone::{Zone, array_formatter};
     pub use swath_engine::granted;
     pub use swath_formats::csv;
-    pub use swath_storage::disk_cache::DiskCache as Store;
+    pub use swath_storage::disk_cache::DiskCache;
     pub use swath_storage::object_store::Objects;
-    pub use swath_storage::sandbox::Sandbox as Roots;
+    pub use swath_storage::sandbox::Sandbox;
 
     /// Parts of the shell whose tests need an engine, and so are integration tests.
     #[cfg(feature = "shell")]
@@ -370,8 +370,7 @@ pub mod parts {
 
     /// Listing of locations.
     pub mod location {
-        pub use swath_dataset::listing::Listing;
-        pub use swath_dataset::listing::places::{Places, list};
+        pub use swath_dataset::listing::{Listing, StorageContext, list};
     }
 }
 

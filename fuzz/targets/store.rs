@@ -2,13 +2,13 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use swath::parts::Store;
+use swath::parts::DiskCache;
 
 fuzz_target!(|data: &[u8]| {
     let Some((&knob, noise)) = data.split_first() else { return };
     let dir = tempfile::tempdir_in("/dev/shm").expect("a folder");
     let keep = |key: &str, body: &[u8]| {
-        let store = Store::new(dir.path(), 1 << 20);
+        let store = DiskCache::new(dir.path(), 1 << 20);
         store.insert(key, body.to_vec());
         store.flush();
     };
@@ -28,7 +28,7 @@ fuzz_target!(|data: &[u8]| {
         std::fs::write(path, bytes).expect("written");
     }
     std::fs::write(dir.path().join("pack-0"), noise).expect("written");
-    let store = Store::new(dir.path(), 1 << 20);
+    let store = DiskCache::new(dir.path(), 1 << 20);
     for (key, body) in [("first", "one"), ("second", "two"), ("third", "")] {
         if let Some(found) = store.load(key) {
             assert_eq!(found, body.as_bytes(), "{key}");

@@ -15,16 +15,14 @@ use std::time::{Duration, Instant};
 use clap::Subcommand;
 use swath_cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
-    Submission, key_file_from_env, serve_executor, serve_scheduler,
+    Submission, key_file_from_env, run_executor, serve_scheduler,
 };
 use swath_common::command_line;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::platform::threads::shut_down_runtime;
 use swath_common::units::parse_bytes;
-use swath_dataset::listing::places::Places;
 use swath_exec::resources::{SpillDirectory, default_memory_bytes, default_threads};
 use swath_storage::object_store::Objects;
-use swath_storage::sandbox::Sandbox;
 
 use super::cluster_status;
 use super::network::address;
@@ -67,9 +65,6 @@ pub(super) enum Role {
         /// Port for serving shuffle data and results [default: any free port]
         #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
         port: u16,
-        /// Has no effect: an executor fetches its tasks from the scheduler
-        #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
-        task_port: u16,
         /// Host name that other processes connect to [default: the listen address]
         #[arg(long, value_name = "HOST")]
         advertise: Option<String>,
@@ -310,7 +305,7 @@ fn serve(role: Role) -> Result<()> {
             shut_down_runtime(runtime, Duration::ZERO);
             done
         }
-        Role::Executor { scheduler, listen, port, task_port, advertise, name, limits, common } => {
+        Role::Executor { scheduler, listen, port, advertise, name, limits, common } => {
             let parent = limits.work_dir.clone().unwrap_or_else(std::env::temp_dir);
             std::fs::create_dir_all(&parent)
                 .map_err(|error| Error::cannot_write(&parent, &error))?;
@@ -318,7 +313,7 @@ fn serve(role: Role) -> Result<()> {
             let options = ExecutorOptions {
                 scheduler: scheduler.trim_start_matches("df://").to_string(),
                 listen,
-                ports: (port, task_port),
+                port,
                 advertise,
                 name,
                 cores: limits.cores.unwrap_or_else(default_threads),
@@ -328,11 +323,10 @@ fn serve(role: Role) -> Result<()> {
                     .map(|size| parse_bytes(size).map(|bytes| bytes as u64))
                     .transpose()?,
                 work_dir: directory.path().to_path_buf(),
-                places: Places {
-                    roots: Sandbox::from_flags(&limits.allowed_dirs)?,
-                    objects: Objects::default().with_env(),
-                    ..Places::default()
-                },
+                is_whole_process: true,
+                allowed_dirs: limits.allowed_dirs,
+                writable_dirs: limits.writable_dirs,
+                objects: Objects::default().with_env(),
                 key: common.key.read()?,
             };
             let started = |running: Running| print_line(&format!("executor {}", running.address));
@@ -343,7 +337,7 @@ fn serve(role: Role) -> Result<()> {
                 heard.store(true, Ordering::Relaxed);
             }));
             let is_stopped = || is_stopped.load(Ordering::Relaxed);
-            let work = serve_executor(options, &limits.writable_dirs, true, started, is_stopped);
+            let work = run_executor(options, started, is_stopped);
             let parent_gone = stdin_ended(common.until_stdin_ends);
             let done = runtime.block_on(async {
                 tokio::select! {

@@ -37,9 +37,7 @@ pub use network::key::{Key, key_file_from_env};
 use swath_exec::spill::LowMemoryMode;
 
 pub use self::client::{Cluster, JobClient};
-pub use self::executor::process::{
-    ExecutorOptions, run_executor, run_executor_with_writes, serve_executor,
-};
+pub use self::executor::process::{ExecutorOptions, run_executor};
 pub use self::job_queue::{JobRecord, JobState, Submission};
 pub use self::network::address::Running;
 pub use self::planning::broadcast::physical_rules;

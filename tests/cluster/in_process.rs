@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use swath::Engine;
 use swath::cluster::{
-    ExecutorOptions, Key, Running, SchedulerOptions, run_executor_with_writes, run_scheduler,
+    ExecutorOptions, Key, Running, SchedulerOptions, run_executor, run_scheduler,
 };
 
 /// Starts a scheduler and two executors, which run until the process exits. Returns the address.
@@ -41,20 +41,20 @@ pub(super) fn start(writable: &[PathBuf]) -> String {
             let options = ExecutorOptions {
                 scheduler,
                 listen: IpAddr::V4(Ipv4Addr::LOCALHOST),
-                ports: (0, 0),
+                port: 0,
                 advertise: None,
                 name: Some(number.to_string()),
                 cores: 2,
                 memory_bytes: Some(2 << 30),
                 work_dir: dir.path().into(),
-                places: swath::parts::location::Places {
-                    objects: crate::stores::objects::objects(),
-                    ..Default::default()
-                },
+                is_whole_process: false,
+                allowed_dirs: Vec::new(),
+                writable_dirs: writable,
+                objects: crate::stores::objects::objects(),
                 key: Key::default(),
             };
             let started = move |_| sender.send(()).expect("someone waits");
-            let executor = run_executor_with_writes(options, &writable, started, || false);
+            let executor = run_executor(options, started, || false);
             runtime.block_on(executor).expect("it runs");
         });
     }

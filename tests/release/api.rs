@@ -275,17 +275,16 @@ mod signatures {
         let options = ExecutorOptions {
             scheduler: String::new(),
             listen: host,
-            ports: (0, 0),
+            port: 0,
             advertise: None,
             name: None,
             cores: 1,
             memory_bytes: None,
             work_dir: PathBuf::new(),
-            places: swath::parts::location::Places {
-                objects: swath::parts::Objects::new([]),
-                roots: swath::parts::Roots::new(&[])?,
-                ..Default::default()
-            },
+            is_whole_process: false,
+            allowed_dirs: Vec::new(),
+            writable_dirs: Vec::new(),
+            objects: swath::parts::Objects::new([]),
             key: Key::default(),
         };
         cluster::run_executor(options, started, || false).await

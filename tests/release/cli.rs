@@ -50,7 +50,7 @@ const SUBCOMMANDS: &[&str] = &[
     "--cluster df://127.0.0.1:1 --cluster-key k --verify-local 0.5 --until-stdin-ends --help",
     "scheduler --listen 127.0.0.1:0 --advertise h --jobs j --allow-dir . --cluster-key k --log info \
      --until-stdin-ends --help",
-    "executor --scheduler h:1 --listen 127.0.0.1 --port 1 --task-port 2 --advertise h --name n \
+    "executor --scheduler h:1 --listen 127.0.0.1 --port 1 --advertise h --name n \
      --cores 1 --memory 1GB --work-dir . --allow-dir . --cluster-key k --log info \
      --until-stdin-ends --help",
     "cluster up --executors 1 --port 1 --jobs j --cores 1 --memory 1GB --work-dir . --allow-dir . \

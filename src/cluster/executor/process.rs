@@ -25,9 +25,9 @@ use futures::FutureExt;
 use swath_common::commit_point::CommitPoint;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_dataset::listing::StorageContext;
-use swath_dataset::listing::places::Places;
 use swath_exec::resources::{self, default_memory_bytes, default_threads, held_max_bytes};
 use swath_functions::bounds::Bounds;
+use swath_storage::object_store::Objects;
 use swath_storage::sandbox::Sandbox;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
@@ -58,8 +58,8 @@ pub struct ExecutorOptions {
     pub scheduler: String,
     /// The address that it listens on.
     pub listen: IpAddr,
-    /// The port for serving shuffle data, where 0 selects a free one. The second is not used.
-    pub ports: (u16, u16),
+    /// The port for serving shuffle data, where 0 selects a free one.
+    pub port: u16,
     /// The host name that other processes connect to, if it differs from the listen address.
     pub advertise: Option<String>,
     /// Its name in error messages. The default is its address.
@@ -70,8 +70,16 @@ pub struct ExecutorOptions {
     pub memory_bytes: Option<u64>,
     /// The directory for shuffle files.
     pub work_dir: PathBuf,
-    /// The directories and object stores that tasks may read.
-    pub places: Places,
+    /// Whether the executor is the whole process. If so, its tasks also fail when the process holds
+    /// far more than the memory limit.
+    pub is_whole_process: bool,
+    /// The directories and object store URLs that tasks may read. If it is empty, they may read all.
+    pub allowed_dirs: Vec<PathBuf>,
+    /// The directories and object store URLs below which tasks may create files. Tasks never
+    /// replace a file.
+    pub writable_dirs: Vec<PathBuf>,
+    /// The configuration of object stores.
+    pub objects: Objects,
     /// The cluster key that peers must present.
     pub key: Key,
 }
@@ -81,48 +89,22 @@ pub struct ExecutorOptions {
 /// `started` is called with the address on which it serves data, once the scheduler has accepted it.
 ///
 /// # Errors
-/// When it cannot listen, cannot use its work directory, or finds no scheduler.
+/// When it cannot listen, cannot use one of its directories, or finds no scheduler.
 pub async fn run_executor(
     options: ExecutorOptions,
     started: impl FnOnce(Running),
     is_stopped: impl Fn() -> bool,
 ) -> Result<()> {
-    run_executor_with_writes(options, &[], started, is_stopped).await
-}
-
-/// Like [`run_executor`], for an executor whose tasks may create files below these directories and
-/// object store URLs. Tasks never replace a file.
-///
-/// # Errors
-/// As [`run_executor`], and when a path is not a directory.
-pub async fn run_executor_with_writes(
-    options: ExecutorOptions,
-    writable: &[PathBuf],
-    started: impl FnOnce(Running),
-    is_stopped: impl Fn() -> bool,
-) -> Result<()> {
-    serve_executor(options, writable, false, started, is_stopped).await
-}
-
-/// Like [`run_executor_with_writes`]. If the executor is the whole process, its tasks also fail when
-/// the process holds far more than the memory limit.
-pub async fn serve_executor(
-    options: ExecutorOptions,
-    writable: &[PathBuf],
-    is_whole_process: bool,
-    started: impl FnOnce(Running),
-    is_stopped: impl Fn() -> bool,
-) -> Result<()> {
     check_scheduler_address(&options.scheduler)?;
     let host = advertised_host(options.advertise.as_deref(), options.listen)?;
-    let requested = SocketAddr::new(options.listen, options.ports.0);
+    let requested = SocketAddr::new(options.listen, options.port);
     let listen_error = |error: std::io::Error| {
         Error::usage(format!("cannot listen on {requested}: {error}"))
             .hint("use an address of this machine and a free port; port 0 picks one")
     };
     let listener = TcpListener::bind(requested).await.map_err(listen_error)?;
     let address = listener.local_addr().map_err(listen_error)?;
-    let engine = new_engine(&options, writable, format!("{host}:{}", address.port()))?;
+    let engine = new_engine(&options, format!("{host}:{}", address.port()))?;
     let stopped = async {
         while !is_stopped() {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -154,7 +136,9 @@ pub async fn serve_executor(
         send_heartbeats(executor, &id, &options.scheduler, channel.clone(), registered);
     let memory = async {
         match executor.memory_bytes {
-            Some(limit) if is_whole_process => watchdog::watch_memory(executor, limit).await,
+            Some(limit) if options.is_whole_process => {
+                watchdog::watch_memory(executor, limit).await
+            }
             _ => std::future::pending().await,
         }
     };
@@ -183,11 +167,9 @@ fn check_scheduler_address(address: &str) -> Result<()> {
     })
 }
 
-fn new_engine(
-    options: &ExecutorOptions,
-    writable: &[PathBuf],
-    address: String,
-) -> Result<TaskEngine> {
+fn new_engine(options: &ExecutorOptions, address: String) -> Result<TaskEngine> {
+    let sandbox = Sandbox::from_flags(&options.allowed_dirs)?;
+    let writable = &options.writable_dirs;
     let writable = (!writable.is_empty()).then(|| Sandbox::new(writable)).transpose()?;
     std::fs::create_dir_all(&options.work_dir)
         .map_err(|error| Error::cannot_write(&options.work_dir, &error))?;
@@ -202,9 +184,9 @@ fn new_engine(
         Arc::make_mut(&mut resources.environment).memory_pool =
             Arc::new(UnboundedMemoryPool::default());
     }
-    let mut storage = options.places.clone().confined().into_context();
-    storage.objects =
-        storage.objects.with_memory_pool(Arc::clone(&resources.environment.memory_pool));
+    let memory_pool = Arc::clone(&resources.environment.memory_pool);
+    let objects = options.objects.within(&sandbox).with_memory_pool(memory_pool);
+    let storage = StorageContext { sandbox, objects, ..StorageContext::default() };
     let writable = writable.map(|sandbox| {
         let uploads = Some(resources.spill_directory.path().to_path_buf());
         let objects = storage.objects.within(&sandbox).with_temp_dir(uploads);

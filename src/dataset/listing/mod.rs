@@ -18,7 +18,6 @@ mod directory;
 mod file_entry;
 mod loadable;
 mod pattern;
-pub mod places;
 mod remote;
 mod remote_cache;
 mod remote_walk;

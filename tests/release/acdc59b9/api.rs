@@ -82,15 +82,3 @@ fn the_kinds_of_notes_keep_their_names() {
         assert_eq!(kind.name(), name);
     }
 }
-
-/// Never called: the compiler is the test.
-#[expect(dead_code, reason = "it only has to compile")]
-mod signatures {
-    use std::path::PathBuf;
-
-    use swath::cluster::{self, ExecutorOptions, Running};
-
-    async fn execute(options: ExecutorOptions, writable: &[PathBuf]) -> swath::Result<()> {
-        cluster::run_executor_with_writes(options, writable, |_: Running| {}, || false).await
-    }
-}
