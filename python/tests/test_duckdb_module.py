@@ -98,6 +98,4 @@ def test_nested_types_and_function_names():
     assert types == pickle.loads(pickle.dumps(types)) == ["LIST", "STRUCT", "INTEGER"]
     assert types[0] != "STRUCT"
     sql = "SELECT SUM(ABS(n)), COUNT(*) FROM range(3) t(n)"
-    assert duckdb.sql(sql).columns == ["SUM(ABS(n))", "count_star()"]
-    lower = duckdb.connect(config={"swath.lower_function_names": True})
-    assert lower.sql(sql).columns == ["sum(abs(n))", "count_star()"]
+    assert duckdb.sql(sql).columns == ["sum(abs(n))", "count_star()"]

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! CREATE TABLE Prices (Close DOUBLE)   CREATE TABLE "Prices" ("Close" DOUBLE)
+//! SELECT SUM(n)                        SELECT sum(n)
 //! FROM read_csv('a.csv')               FROM read_csv('a.csv', duckdb_names => true)
 //! FROM information_schema.tables       FROM system.information_schema.tables
 //! ```
@@ -130,26 +131,6 @@ pub fn show_all_tables(words: &[Ident]) -> Option<Statement> {
     statement.as_query().is_some().then_some(statement)
 }
 
-/// `SET swath.lower_function_names = on`. A column without an alias is named by its text, in which
-/// DuckDB writes the names of functions in lower case.
-pub fn lower_function_names(statement: &mut Statement) {
-    struct FunctionNames;
-    impl VisitorMut for FunctionNames {
-        type Break = ();
-
-        fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
-            if let Expr::Function(call) = expr
-                && let Some(ObjectNamePart::Identifier(name)) = call.name.0.last_mut()
-                && name.quote_style.is_none()
-            {
-                name.value.make_ascii_lowercase();
-            }
-            ControlFlow::Continue(())
-        }
-    }
-    let _ = walk_mut(statement, &mut FunctionNames);
-}
-
 fn parse_query(sql: &str) -> Query {
     match parse(sql).ok().and_then(|mut statements| statements.pop()) {
         Some(Statement::Query(query)) => *query,
@@ -213,6 +194,7 @@ impl VisitorMut for Names<'_> {
     }
 
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
+        lower_function_name(expr);
         if is_current_schema(expr) {
             *expr = as_in_duckdb(expr.clone());
         }
@@ -252,6 +234,17 @@ impl Names<'_> {
         let is_other =
             [".parquet", ".json", ".jsonl", ".arrow", ".xlsx"].iter().any(|it| lower.ends_with(it));
         (is_location && !is_other).then(|| only.value.clone())
+    }
+}
+
+/// A column without an alias is named by its text, in which DuckDB writes the names of functions in
+/// lower case.
+fn lower_function_name(expr: &mut Expr) {
+    if let Expr::Function(call) = expr
+        && let Some(ObjectNamePart::Identifier(name)) = call.name.0.last_mut()
+        && name.quote_style.is_none()
+    {
+        name.value.make_ascii_lowercase();
     }
 }
 

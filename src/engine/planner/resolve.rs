@@ -88,13 +88,9 @@ impl Resolver<'_> {
         self.expand_macros(statement, &macros).map(drop)
     }
 
-    /// Applies the settings for names to a statement as the user wrote it.
+    /// Applies `swath.duckdb_names` to a statement as the user wrote it.
     pub(crate) fn apply_name_setting(&self, statement: &mut SqlStatement) {
-        let settings = self.runtime.settings();
-        if settings.lower_function_names {
-            with_stack(|| duckdb_names::lower_function_names(statement));
-        }
-        if settings.duckdb_names {
+        if self.runtime.settings().duckdb_names {
             let exists =
                 |name: &ObjectName| self.catalog.is_relation(&self.catalog.resolve_key(name));
             with_stack(|| duckdb_names::rewrite(statement, &exists));

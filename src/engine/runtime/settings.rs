@@ -40,7 +40,6 @@ pub(crate) struct Settings {
     pub(crate) trace: bool,
     /// See `swath_sql::duckdb_names`.
     pub(crate) duckdb_names: bool,
-    pub(crate) lower_function_names: bool,
     /// Whether a transaction may change directories and Delta tables, which it cannot roll back.
     pub(crate) immediate_file_writes: bool,
     /// The size below which one task runs a statement whose row order is visible.
@@ -62,7 +61,6 @@ impl Default for Settings {
             default_order: DefaultOrder::default(),
             trace: false,
             duckdb_names: false,
-            lower_function_names: false,
             immediate_file_writes: false,
             single_task_bytes: 32 << 20,
             threshold_divisor: 1,
@@ -128,7 +126,6 @@ impl ExtensionOptions for Settings {
             ("repeatable", _) => self.repeatable = switch()?,
             ("trace", _) => self.trace = switch()?,
             ("duckdb_names", _) => self.duckdb_names = switch()?,
-            ("lower_function_names", _) => self.lower_function_names = switch()?,
             ("immediate_file_writes", _) => self.immediate_file_writes = switch()?,
             ("planning_limit", "off" | "none") => self.planning_limit = None,
             ("planning_limit", text) => self.planning_limit = Some(parse_duration(text)?),
@@ -181,7 +178,6 @@ impl ExtensionOptions for Settings {
             ("default_null_order", self.default_order.nulls.name().to_string()),
             ("trace", switch(self.trace)),
             ("duckdb_names", switch(self.duckdb_names)),
-            ("lower_function_names", switch(self.lower_function_names)),
             ("immediate_file_writes", switch(self.immediate_file_writes)),
             ("single_task_bytes", self.single_task_bytes.to_string()),
             ("threshold_divisor", self.threshold_divisor.to_string()),
@@ -197,7 +193,6 @@ impl ExtensionOptions for Settings {
             "Place of NULLs in a sort key without NULLS FIRST or NULLS LAST",
             "Add notes that name the optimizer rules that changed a plan, and its operators",
             "Give DuckDB's names to new columns and tables, and its form to DESCRIBE and the metadata",
-            "Name the column of SUM(n) sum(n), as DuckDB does",
             "In a transaction, commit a write that has no rollback at once instead of refusing it",
             "Input size below which a statement whose row order is visible runs as one task",
             "For tests: divide the input sizes at which optimizer rules choose another plan",
