@@ -180,9 +180,7 @@ struct Inner {
     message: String,
     place: Option<Place>,
     hints: Vec<String>,
-    #[serde(rename = "misfit")]
     type_mismatch: Option<TypeMismatch>,
-    #[serde(rename = "is_passing")]
     is_transient: bool,
     #[serde(default)]
     code: Option<ErrorCode>,
@@ -526,7 +524,7 @@ impl Error {
 
     /// Marks the error as a type mismatch, which widening the column would fix.
     #[must_use]
-    pub fn misfit(mut self, mismatch: TypeMismatch) -> Self {
+    pub fn with_mismatch(mut self, mismatch: TypeMismatch) -> Self {
         self.inner_mut().type_mismatch = Some(mismatch);
         self
     }
@@ -694,7 +692,8 @@ mod tests {
     fn an_error_token_survives_inside_other_messages() {
         let mismatch = TypeMismatch { dataset: 7, column: "x".into(), text: "\"n/a\"".into() };
         let place = Place::File { path: "a\\b.csv".into(), line: Some(3), column: None };
-        let original = Error::data("no number").at(place).hint("try").misfit(mismatch.clone());
+        let original =
+            Error::data("no number").at(place).hint("try").with_mismatch(mismatch.clone());
         let text =
             format!("{:?}", DataFusionError::Execution(format!("task: {}", original.to_token())));
         let back = Error::from_token(&text).expect("it is in there");

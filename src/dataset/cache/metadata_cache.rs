@@ -30,12 +30,10 @@ pub struct MetadataCache {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Entry {
     /// The zone map from a full scan. It has no ranges if there was no such scan.
-    #[serde(rename = "learned")]
     pub zone_map: ZoneMap,
     /// The [`digest_reading`] of the layout that the zone map was built with.
     pub reading: Digest,
     /// Values that did not fit the inferred type of their column, by lower-case column name.
-    #[serde(rename = "misfits")]
     pub mismatches: BTreeMap<String, Vec<String>>,
 }
 

@@ -346,6 +346,6 @@ impl InvalidCell<'_> {
         if !spec.guessed {
             return error;
         }
-        error.misfit(TypeMismatch { dataset, column: name.clone(), text: text.to_string() })
+        error.with_mismatch(TypeMismatch { dataset, column: name.clone(), text: text.to_string() })
     }
 }

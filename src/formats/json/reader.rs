@@ -368,7 +368,7 @@ impl ErrorPolicy {
         // Schema merging adds the shape of the whole value to that of a nested column.
         let text =
             if is_nested { String::from_utf8_lossy(value.json()).into_owned() } else { text };
-        error.misfit(TypeMismatch {
+        error.with_mismatch(TypeMismatch {
             dataset: self.request.dataset,
             column: spec.name.clone(),
             text,

@@ -168,7 +168,11 @@ impl Scan {
         if is_binary || !spec.guessed {
             return error;
         }
-        error.misfit(TypeMismatch { dataset: self.request.dataset, column: name.clone(), text })
+        error.with_mismatch(TypeMismatch {
+            dataset: self.request.dataset,
+            column: name.clone(),
+            text,
+        })
     }
 }
 

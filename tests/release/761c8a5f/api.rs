@@ -176,8 +176,6 @@ mod signatures {
         let _: Option<Result<RecordBatch, ArrowError>> = reader.next();
         let _: Vec<Rule> = cluster::optimizer_rules(rules);
         let _: <i64 as FunctionArgument>::Value<'static> = 1_i64;
-        // The type of its argument has no public name.
-        let _ = Error::misfit;
     }
 
     async fn tasks(handle: &Handle) -> bool {

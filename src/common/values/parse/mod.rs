@@ -57,7 +57,6 @@ pub struct Conversion {
     /// Booleans may be written as `t` and `f`.
     pub boolean_letters: bool,
     /// Timestamps without a zone, among others that have one, are in the session time zone.
-    #[serde(rename = "assumes_utc")]
     pub mixes_zones: bool,
     /// Timestamps lose their digits beyond microseconds, because nanoseconds cannot hold them all.
     pub truncates_nanos: bool,

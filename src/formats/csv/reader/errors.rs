@@ -57,7 +57,7 @@ impl CsvReader {
         let error = spec.mark_mismatch(error, text);
         let error = spec.add_mismatch_hints(error, "read_csv", file, text);
         if spec.guessed {
-            error.misfit(TypeMismatch {
+            error.with_mismatch(TypeMismatch {
                 dataset: self.request.dataset,
                 column: name.clone(),
                 text: text.to_string(),
