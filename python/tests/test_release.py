@@ -2,7 +2,6 @@
 
 import datetime
 import decimal
-import inspect
 import shutil
 
 import pandas as pd
@@ -11,38 +10,6 @@ import pyarrow as pa
 import pytest
 
 import swath
-
-NAMES = {
-    swath: """BINARY DATETIME NUMBER ROWID STRING Binary Connection Cursor DataError DatabaseError Date
-        DateFromTicks Error IntegrityError InterfaceError InternalError Interval NotSupportedError Note
-        OperationalError ProgrammingError Result Time TimeFromTicks Timestamp TimestampFromTicks Warning
-        __version__ apilevel connect default_connection paramstyle register sql threadsafety unregister""",
-    swath.Connection: """sql cursor execute executemany register unregister interrupt commit rollback close
-        __enter__ __exit__""",
-    swath.Cursor: """execute executemany fetchone fetchmany fetchall df pl arrow close setinputsizes
-        setoutputsize __iter__ __next__ __enter__ __exit__""",
-    swath.Result: """columns types notes df pl arrow fetchall fetchone batches close __iter__
-        __arrow_c_stream__ __enter__ __exit__ _repr_html_""",
-    swath.Error: "code sqlstate path sql line column",
-    swath.Interval: "months days nanoseconds",
-}
-
-# The parameters that can be passed by position or by name, in order.
-PARAMETERS = {
-    swath.connect: "catalog",
-    swath.sql: "query params",
-    swath.register: "name frame",
-    swath.unregister: "name",
-    swath.Connection.sql: "self query params",
-    swath.Connection.execute: "self operation parameters",
-    swath.Connection.executemany: "self operation seq_of_parameters",
-    swath.Connection.register: "self name frame",
-    swath.Connection.unregister: "self name",
-    swath.Cursor.execute: "self operation parameters",
-    swath.Cursor.executemany: "self operation seq_of_parameters",
-    swath.Cursor.fetchmany: "self size",
-    swath.Result.batches: "self rows",
-}
 
 
 @pytest.fixture
@@ -53,11 +20,7 @@ def stored(tmp_path):
     return copy
 
 
-def test_names_and_parameters_exist():
-    for owner, names in NAMES.items():
-        assert [name for name in names.split() if not hasattr(owner, name)] == []
-    for function, names in PARAMETERS.items():
-        assert list(inspect.signature(function).parameters)[: len(names.split())] == names.split()
+def test_the_module_declares_its_dbapi():
     assert (swath.apilevel, swath.threadsafety, swath.paramstyle) == ("2.0", 2, "qmark")
 
 

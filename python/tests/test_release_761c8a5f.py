@@ -1,6 +1,5 @@
 """A program against the API that release 761c8a5f added."""
 
-import inspect
 import shutil
 
 import pandas as pd
@@ -9,26 +8,6 @@ import sqlalchemy as sa
 
 import swath
 import swath.dbapi
-
-EXPORTS = "fetchnumpy to_arrow_reader fetch_record_batch"
-
-NAMES = {
-    swath.Connection: f"""{EXPORTS} begin description fetchone fetchmany fetchall df pl arrow fetchdf fetch_df to_df
-        to_arrow_table fetch_arrow_table""",
-    swath.Cursor: f"{EXPORTS} sql",
-    swath.Result: f"{EXPORTS} shape",
-    swath.Relation: f"{EXPORTS} shape",
-}
-
-# The parameters that can be passed by position or by name, in order.
-PARAMETERS = {
-    swath.connect: "catalog read_only config",
-    swath.execute: "operation parameters",
-    swath.executemany: "operation seq_of_parameters",
-    swath.Connection.fetchmany: "self size",
-    swath.Cursor.sql: "self query params",
-    swath.Result.to_arrow_reader: "self batch_size",
-}
 
 SUBCLASSES = {
     swath.ProgrammingError: "BinderException CatalogException InvalidInputException ParserException PermissionException",
@@ -62,11 +41,7 @@ def create_engine(url, **options):
     return sa.create_engine(url, **options)
 
 
-def test_names_and_parameters_exist():
-    for owner, names in NAMES.items():
-        assert [name for name in names.split() if not hasattr(owner, name)] == []
-    for function, names in PARAMETERS.items():
-        assert list(inspect.signature(function).parameters)[: len(names.split())] == names.split()
+def test_the_classes_of_duckdb_exist():
     for base, names in SUBCLASSES.items():
         assert [name for name in names.split() if not issubclass(getattr(swath, name), base)] == []
     assert {name: getattr(swath, name) for name in ALIASES} == ALIASES

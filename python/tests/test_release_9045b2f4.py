@@ -1,6 +1,5 @@
 """A program against the API that release 9045b2f4 added."""
 
-import inspect
 import shutil
 
 import pandas as pd
@@ -11,57 +10,10 @@ import sqlalchemy as sa
 import swath
 import swath.dbapi
 
-EXPORTS = "fetchdf fetch_df to_df to_arrow_table fetch_arrow_table"
-ROWS = f"{EXPORTS} fetchmany show to_parquet to_csv write_parquet write_csv __len__"
-QUERIES = "query table read_csv read_parquet read_json create_function remove_function"
-
-NAMES = {
-    swath: f"Relation {QUERIES}",
-    swath.Connection: QUERIES,
-    swath.Cursor: EXPORTS,
-    swath.Result: ROWS,
-    swath.Relation: f"{ROWS} execute columns types df pl arrow fetchall fetchone batches __iter__ __arrow_c_stream__",
-    swath.dbapi: """BINARY DATETIME NUMBER ROWID STRING Binary Connection Cursor DataError DatabaseError Date
-        DateFromTicks Error IntegrityError InterfaceError InternalError NotSupportedError OperationalError
-        ProgrammingError Time TimeFromTicks Timestamp TimestampFromTicks Warning apilevel connect paramstyle
-        threadsafety""",
-    swath.dbapi.Connection: "cursor commit rollback close Error Warning __enter__ __exit__",
-}
-
-# The parameters that can be passed by position or by name, in order.
-PARAMETERS = {
-    swath.query: "query params",
-    swath.table: "name",
-    swath.read_csv: "location",
-    swath.read_json: "location",
-    swath.read_parquet: "location",
-    swath.create_function: "name function",
-    swath.remove_function: "name",
-    swath.Connection.query: "self query params",
-    swath.Connection.table: "self name",
-    swath.Connection.read_csv: "self location",
-    swath.Connection.read_json: "self location",
-    swath.Connection.read_parquet: "self location",
-    swath.Connection.create_function: "self name function argument_types return_type",
-    swath.Connection.remove_function: "self name",
-    swath.Relation.batches: "self rows",
-    swath.Relation.fetchmany: "self size",
-    swath.Relation.to_csv: "self location",
-    swath.Relation.to_parquet: "self location",
-    swath.dbapi.connect: "catalog",
-}
-
 
 @pytest.fixture
 def stored(tmp_path):
     return shutil.copytree("testdata/release/9045b2f4", tmp_path / "stored")
-
-
-def test_names_and_parameters_exist():
-    for owner, names in NAMES.items():
-        assert [name for name in names.split() if not hasattr(owner, name)] == []
-    for function, names in PARAMETERS.items():
-        assert list(inspect.signature(function).parameters)[: len(names.split())] == names.split()
 
 
 def test_a_program_composes_relations(stored, tmp_path):

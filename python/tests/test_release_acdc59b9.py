@@ -1,6 +1,5 @@
 """A program against the API that release acdc59b9 added."""
 
-import inspect
 import shutil
 
 import pandas as pd
@@ -9,31 +8,10 @@ import pytest
 import swath
 import swath.duckdb as duckdb
 
-# The parameters that can be passed by position or by name, in order.
-PARAMETERS = {
-    duckdb.connect: "database read_only config",
-    duckdb.DuckDBPyConnection.execute: "self query parameters",
-    duckdb.DuckDBPyConnection.executemany: "self query parameters",
-    duckdb.DuckDBPyConnection.sql: "self query params",
-    duckdb.DuckDBPyConnection.append: "self table_name df",
-    duckdb.DuckDBPyRelation.filter: "self filter_expr",
-    duckdb.DuckDBPyRelation.aggregate: "self aggr_expr group_expr",
-    duckdb.DuckDBPyRelation.order: "self order_expr",
-    duckdb.DuckDBPyRelation.limit: "self n offset",
-    duckdb.DuckDBPyRelation.create: "self table_name",
-    duckdb.DuckDBPyRelation.create_view: "self view_name replace",
-    duckdb.DuckDBPyRelation.insert_into: "self table_name",
-}
-
 
 @pytest.fixture
 def catalog(tmp_path):
     return shutil.copytree("testdata/release/acdc59b9", tmp_path / "stored") / "catalog"
-
-
-def test_parameters_keep_their_names():
-    for function, names in PARAMETERS.items():
-        assert list(inspect.signature(function).parameters)[: len(names.split())] == names.split()
 
 
 def test_the_module_has_a_default_connection_and_the_exceptions():

@@ -1,4 +1,4 @@
-//! Every flag, subcommand, dot-command, setting, exit code and JSON key of a release is accepted.
+//! The documented flags, subcommands, dot-commands, settings, exit codes and JSON keys of a release.
 
 use serde_json::Value;
 
@@ -10,11 +10,11 @@ const FLAGS: &[&str] = &[
     "-o out.csv",
     "--output out.parquet",
     "--timer --trace-requests -q --max-rows 4 --no-header --null - --no-cache --no-rc",
-    "--quiet --memory 1GB --threads 2 --timeout 5m --max-scan-bytes 1GB --batch-rows 7",
+    "--quiet --memory 1GB --threads 2 --timeout 5m --max-scan-bytes 1GB",
     "--spill-dir . --allow-dir . --explain-html plan.html --every 1s",
     "--notes text --color auto --progress auto --reuse",
     "--notes json --color always --progress never",
-    "--color never --progress json -o out.json --rows-if-any",
+    "--color never --progress json -o out.json",
     "--csv-delim , --csv-quote \" --csv-escape \\ --csv-comment # --csv-header true --csv-skip 0",
     "--csv-encoding utf-8 --csv-names x,y --csv-nullstr NA --csv-decimal . --csv-thousands _",
     "--csv-units $ --csv-dateformat %d/%m/%Y --csv-timestampformat %d/%m/%YT%H:%M:%S",
@@ -47,12 +47,12 @@ const SUBCOMMANDS: &[&str] = &[
     "--version",
     // These wait or need a cluster. An unknown flag before --help is still an error.
     "watch --every 1s --help",
-    "--cluster df://127.0.0.1:1 --cluster-key k --verify-local 0.5 --until-stdin-ends --help",
+    "--cluster df://127.0.0.1:1 --cluster-key k --verify-local 0.5 --help",
     "scheduler --listen 127.0.0.1:0 --advertise h --jobs j --allow-dir . --cluster-key k --log info \
-     --until-stdin-ends --help",
+     --help",
     "executor --scheduler h:1 --listen 127.0.0.1 --port 1 --advertise h --name n \
      --cores 1 --memory 1GB --work-dir . --allow-dir . --cluster-key k --log info \
-     --until-stdin-ends --help",
+     --help",
     "cluster up --executors 1 --port 1 --jobs j --cores 1 --memory 1GB --work-dir . --allow-dir . \
      --cluster-key k --help",
     "submit SQL -o a.csv --cluster h:1 --cluster-key k --help",

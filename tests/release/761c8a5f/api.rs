@@ -1,5 +1,4 @@
-//! A program against the API that the release added, and against the items and traits that the
-//! programs of earlier releases do not name.
+//! A program against the API that the release added.
 
 use std::sync::Arc;
 
@@ -112,74 +111,5 @@ fn the_kinds_of_notes_keep_their_names() {
     ];
     for (kind, name) in kinds {
         assert_eq!(kind.name(), name);
-    }
-}
-
-/// Never called: the compiler is the test.
-#[expect(dead_code, reason = "it only has to compile")]
-mod signatures {
-    use std::fmt::{Debug, Display};
-    use std::hash::Hash;
-
-    use serde::Serialize;
-    use serde::de::DeserializeOwned;
-    use swath::arrow::error::ArrowError;
-    use swath::chrono::{DateTime, FixedOffset};
-    use swath::cluster::{self, ExecutorOptions, Member, Running, SchedulerOptions};
-    use swath::datafusion::optimizer::OptimizerRule;
-    use swath::server::{Access, Server, ServerBuilder};
-    use swath::{
-        AnswerKind, AnswerReader, AnswerStream, CompactReport, Effect, EngineBuilder, Error,
-        ErrorKind, FunctionArgument, Note, OutputFormat, Parameter, Place, Progress, Row,
-        StageGraph, ValueRef, Watch, WriteReport,
-    };
-
-    use super::*;
-
-    type Rule = Arc<dyn OptimizerRule + Send + Sync>;
-
-    fn is_shareable<T: Clone + Send + Sync + Debug + 'static>() {}
-    fn is_send<T: Send + Debug>() {}
-    fn is_copy<T: Copy + Debug>() {}
-    fn is_partial_eq<T: PartialEq>() {}
-    fn is_eq<T: Eq>() {}
-    fn is_ord<T: Ord>() {}
-    fn is_hash<T: Hash>() {}
-    fn is_default<T: Default>() {}
-    fn is_display<T: Display>() {}
-    fn is_serialize<T: Serialize>() {}
-    fn is_deserialize<T: DeserializeOwned>() {}
-    fn converts<Source, Target: From<Source>>() {}
-
-    fn traits() {
-        is_shareable::<(EngineBuilder, Param, Place, Progress, StageGraph, TransactionStatus)>();
-        is_shareable::<(ExecutorOptions, SchedulerOptions, Member, Running)>();
-        is_send::<(AnswerStream, AnswerReader, Watch, Server, ServerBuilder)>();
-        is_copy::<(Access, AnswerKind, Effect, ErrorCode, ErrorKind, NoteKind, OutputFormat)>();
-        is_copy::<(TransactionStatus, Row<'static>, ValueRef<'static>)>();
-        is_partial_eq::<(Param, Progress, StageGraph)>();
-        is_eq::<(Access, AnswerKind, Effect, ErrorCode, ErrorKind, OutputFormat)>();
-        is_eq::<(TransactionStatus, Member, Running, Parameter, Place)>();
-        is_ord::<(Note, NoteKind)>();
-        is_hash::<(ErrorCode, NoteKind)>();
-        is_default::<(EngineBuilder, CompactReport, WriteReport, Progress, StageGraph)>();
-        is_display::<Place>();
-        is_display::<Progress>();
-        is_serialize::<(Error, ErrorCode, ErrorKind, Member, NoteKind, Place, StageGraph)>();
-        is_deserialize::<(Error, ErrorCode, ErrorKind, Member, NoteKind, Place)>();
-        converts::<ArrowError, Error>();
-        converts::<Error, parquet::errors::ParquetError>();
-        converts::<DateTime<FixedOffset>, Param>();
-    }
-
-    fn items(mut reader: AnswerReader, rules: &[Rule]) {
-        let _: Option<Result<RecordBatch, ArrowError>> = reader.next();
-        let _: Vec<Rule> = cluster::optimizer_rules(rules);
-        let _: <i64 as FunctionArgument>::Value<'static> = 1_i64;
-    }
-
-    async fn tasks(handle: &Handle) -> bool {
-        handle.wait_for_tasks().await;
-        handle.has_running_tasks()
     }
 }

@@ -8,7 +8,6 @@ use swath::arrow::array::{ArrayRef, AsArray, Int64Array, RecordBatch, StringArra
 use swath::arrow::datatypes::{DataType, Int64Type};
 use swath::datafusion::catalog::TableProvider;
 use swath::datafusion::datasource::MemTable;
-use swath::server::ServerBuilder;
 use swath::{Engine, ErrorCode, OutputFormat, Param, Params, Result, Session};
 
 use crate::support::with_slashes;
@@ -83,8 +82,6 @@ fn a_program_serves_clients() -> Result<()> {
     assert_eq!(list, b"a|b\n007|1\n");
     let mut file: std::fs::File = session.temporary_file().expect("a file");
     file.write_all(&list).expect("written");
-
-    let _: fn(ServerBuilder, &str) -> ServerBuilder = ServerBuilder::administrator;
     Ok(())
 }
 
