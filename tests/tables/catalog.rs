@@ -462,7 +462,8 @@ fn schemas_are_stored() {
     check(&other, "ALTER TABLE s.t RENAME TO u; SELECT sum(n) FROM swath.s.u", "30");
     check(&other, "CREATE TEMP TABLE s.u AS SELECT 5; FROM s.u", "5");
     check(&other, "DROP TABLE s.u; SELECT sum(n) FROM s.u", "30");
-    rows(&session, "CREATE SCHEMA s");
+    check_error(&session, "CREATE SCHEMA s", ErrorCode::DuplicateObject);
+    rows(&session, "CREATE SCHEMA IF NOT EXISTS s");
     for sql in ["DROP SCHEMA s", "DROP TABLE \"s.u\""] {
         session.query(sql).expect_err(sql);
     }

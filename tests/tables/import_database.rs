@@ -111,6 +111,12 @@ fn definitions_see_their_own_schema_and_later_views() {
 }
 
 #[test]
+fn a_schema_may_exist_already() {
+    let schema = format!("CREATE SCHEMA s; CREATE SCHEMA s; {TABLE}");
+    check([&schema, LOAD, "i,s\n1,x\n"], Ok(("SELECT s FROM t", "x")));
+}
+
+#[test]
 fn a_failure_names_its_statement_and_leaves_nothing() {
     let csv = "i,s\n1,x\n";
     for (last, part) in [

@@ -131,11 +131,12 @@ fn parse_definitions<'a>(
                     }
                     tables.add(table);
                 }
+                // The objects of an export may join those of an existing schema.
+                SqlStatement::CreateSchema { if_not_exists, .. } => *if_not_exists = true,
                 SqlStatement::Comment(_)
                 | SqlStatement::CreateExternalTable(_)
                 | SqlStatement::CreateIndex(_)
                 | SqlStatement::CreateMacro(_)
-                | SqlStatement::CreateSchema { .. }
                 | SqlStatement::CreateSequence(_)
                 | SqlStatement::CreateType(_)
                 | SqlStatement::CreateView(_) => {}

@@ -1,7 +1,6 @@
 //! CREATE SCHEMA and DROP SCHEMA.
 
 use swath_common::error::{Error, ErrorCode, Result};
-use swath_common::notes::NoteKind;
 use swath_sql::ast::ObjectName;
 use swath_sql::binder::identifiers::{is_same_name, name_parts, normalize};
 use swath_sql::statement::table_names::{MAIN_SCHEMA, quote_name};
@@ -32,30 +31,24 @@ pub(super) fn create_schema(
         [database, schema] if catalog.is_session_database(database) => normalize(schema),
         _ => return Err(invalid()),
     };
+    let duplicate = || {
+        Error::sql(format!("schema `{name}` already exists"))
+            .with_code(ErrorCode::DuplicateObject)
+            .hint("use CREATE SCHEMA IF NOT EXISTS")
+    };
     let exists = catalog.schema_names().iter().any(|known| is_same_name(known, &name));
     match catalog.snapshot().filter(|_| !is_same_name(&name, DEFAULT_SCHEMA)) {
         _ if is_same_name(&name, MAIN_SCHEMA) => {}
         Some(snapshot) => snapshot.catalog.commit(None, executor, |now| {
             if now.files_in_schema(&name).any(|file| file.kind == Kind::Schema) {
-                // Not an error, because scripts for earlier versions create their schemas on each
-                // run.
-                if !if_not_exists {
-                    executor
-                        .notes
-                        .add(NoteKind::NotWritten, format!("schema `{name}` already exists"));
-                }
-                return Ok(Vec::new());
+                return if if_not_exists { Ok(Vec::new()) } else { Err(duplicate()) };
             }
             let file = FileId::unused(Kind::Schema, &name, &now.files);
             let text = Some(format!("CREATE SCHEMA {};\n", quote_name(&name)));
             Ok(vec![Change { file, text }])
         })?,
         None if exists && if_not_exists => {}
-        None if exists => {
-            return Err(Error::sql(format!("schema `{name}` already exists"))
-                .with_code(ErrorCode::DuplicateObject)
-                .hint("use CREATE SCHEMA IF NOT EXISTS"));
-        }
+        None if exists => return Err(duplicate()),
         None => {
             executor.commit()?;
             catalog.add_schema(&name, catalog.default_schema().sibling(&name));
