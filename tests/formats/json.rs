@@ -134,10 +134,12 @@ fn late_keys_and_types_count_in_a_stream_and_in_an_object() {
 }
 
 #[test]
-fn the_dates_of_a_stream_are_dates_and_can_be_used_as_strings() {
-    let query = |sql| query_stdin("{\"day\":\"2024-01-15\"}".into(), sql).expect("a result");
-    assert_contains(&query("SELECT typeof(day) FROM stdin"), "DATE");
-    assert_contains(&query("SELECT day LIKE '2024%' FROM stdin"), "true");
+fn the_dates_of_a_stream_are_dates_as_in_a_file() {
+    let query = |sql| query_stdin("{\"day\":\"2024-01-15\"}".into(), sql);
+    assert_contains(&query("SELECT typeof(day) FROM stdin").expect("a result"), "DATE");
+    query("SELECT day LIKE '2024%' FROM stdin").expect_err("not a string");
+    let cast = query("SELECT day::VARCHAR LIKE '2024%' FROM stdin");
+    assert_contains(&cast.expect("a result"), "true");
 }
 
 /// Calls that find their value at the start of a document. `k` is the column of a path.

@@ -111,8 +111,6 @@ pub(crate) fn merge_schemas(
         NullWordNotes { columns: columns.iter().zip(&specs).collect(), options, notes };
     null_words.report_stray_words();
     null_words.report_kept_words();
-    let is_json_stream =
-        files.iter().any(|(_, layout)| layout.json().is_some_and(|json| json.is_stream));
     for ((spec, matched), shape) in specs.iter_mut().zip(matched).zip(shapes) {
         if let Some(shape) = shape
             && !options.types.contains_key(&spec.name.to_lowercase())
@@ -127,8 +125,6 @@ pub(crate) fn merge_schemas(
                 spec.conversion.logical_type = shape.logical_type().map(Box::new);
             }
         }
-        // For compatibility, statements may use the dates of a JSON stream as strings.
-        spec.is_converted |= is_json_stream && spec.guessed && spec.data_type.is_temporal();
         spec.source_name = matched.source_name;
     }
     let notation = &options.format.csv.notation;

@@ -161,7 +161,7 @@ pub struct JsonLayout {
     /// The top-level keys, in the order of the columns of the file.
     pub members: Vec<Member>,
     /// Whether the file is a stream, such as standard input.
-    pub is_stream: bool,
+    is_stream: bool,
     /// Whether only the first objects were inspected.
     is_sample: bool,
     /// Positions of records at which a task can start to read, in ascending order. In a
