@@ -55,7 +55,7 @@ const MESSAGE_LEN_MAX: usize = 256 << 20;
 /// Operators size their buffers by the target, which a scan with many tasks must not set.
 const TARGET_PARTITIONS_MAX: usize = 256;
 /// The name of a job that runs with [`LowMemoryMode`]. A scheduler forwards only the settings that
-/// it knows, and every release knows the job name.
+/// it knows, such as the job name.
 const LOW_MEMORY_JOB_NAME: &str = "swath-frugal";
 
 /// Disables the optimizations that only work within one process, for planning a cluster query.

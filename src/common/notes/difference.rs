@@ -1,7 +1,7 @@
 //! Remarks on SQL that is valid here, but has another value than its author may expect from DuckDB.
 //!
-//! These meanings are released defaults. Each remark names a spelling that avoids it, and is given
-//! only where the statement can be affected. None is ever fatal.
+//! Stored views and macros depend on these meanings. Each remark names a spelling that avoids it,
+//! and is given only where the statement can be affected. None is ever fatal.
 
 use super::{NoteKind, Notes};
 

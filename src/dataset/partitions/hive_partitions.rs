@@ -54,8 +54,8 @@ pub(crate) struct KeyTyping<'a> {
 
 impl Partitions {
     /// Whether a key has an inferred type although statements may mean its strings: a cast to
-    /// VARCHAR does not restore the directory names (`month=01`), or the first release read such
-    /// values as VARCHAR.
+    /// VARCHAR does not restore the directory names (`month=01`), or stored views may use such
+    /// values as strings.
     pub fn is_converted(&self, name: &str) -> bool {
         self.converted.iter().any(|key| key.eq_ignore_ascii_case(name))
     }

@@ -172,7 +172,7 @@ impl Binder<'_> {
                     let (mut names, mut conditions) = before.clone();
                     let fields =
                         if has_rows { row_fields(&value.expr) } else { from_ref(&value.expr) };
-                    // For compatibility, a struct value is named by its text.
+                    // A struct value is named by its text, by which stored views refer to it.
                     names.push(match (&value.expr, &value.alias) {
                         (row @ ast::Expr::Tuple(_), None) if !has_rows => row.to_string(),
                         _ => pivot_value_name(value),

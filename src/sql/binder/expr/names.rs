@@ -88,7 +88,8 @@ impl Binder<'_> {
                 _ => field.value.clone(),
             };
             found.expr = self.bind_field(found.expr, &found.name, scope)?;
-            // For compatibility, only the fields of datasets give their case to a result column.
+            // Only the fields of datasets give their case to a result column. Otherwise the columns
+            // of stored views would get other names.
             if self.environment.virtual_columns.is_empty()
                 || matches!(found_type, DataType::Map(..))
             {

@@ -163,7 +163,7 @@ impl Binder<'_> {
         {
             return Ok(division);
         }
-        // This zero widens a smaller integer to BIGINT, which is the released type of the result.
+        // This zero widens a smaller integer to BIGINT, on which stored views may depend.
         let divisor =
             self.with_casts(self.call_builtin("nullif", vec![divisor, lit(0_i64)])?, scope)?;
         self.apply_operator(dividend, op, divisor, scope)
