@@ -758,20 +758,17 @@ fn format_version_2_can_be_read() {
 }
 
 #[test]
-fn only_new_features_raise_the_format_version() {
-    for (sql, version) in [
-        ("ALTER TABLE t ADD b INT NOT NULL DEFAULT 1; CREATE INDEX i ON t (a)", "1\n"),
-        ("CREATE TEMP SEQUENCE s; CREATE TEMP TABLE u (a INT UNIQUE)", "1\n"),
-        ("ALTER TABLE t ADD PRIMARY KEY (a)", "2\n"),
-        ("CREATE TABLE u (a INT CHECK (a > 0)) AS FROM t", "2\n"),
-        ("COMMENT ON COLUMN t.a IS 'x'", "2\n"),
-        ("CREATE SEQUENCE s", "2\n"),
-    ] {
-        let dir = scratch();
-        rows(&open(dir.path()), &format!("CREATE TABLE t AS SELECT 1 AS a; {sql}"));
-        let found = fs::read_to_string(dir.path().join("format-version")).expect("a version");
-        assert_eq!(found, version, "{sql}");
-    }
+fn a_catalog_of_version_1_gets_the_latest_version_with_its_first_change() {
+    let dir = scratch();
+    let file = dir.path().join("format-version");
+    let version = || fs::read_to_string(&file).expect("a version");
+    rows(&open(dir.path()), "CREATE TABLE t AS SELECT 1 AS a");
+    assert_eq!(version(), "2\n");
+    fs::write(&file, "1\n").expect("an older version");
+    rows(&open(dir.path()), "CREATE TEMP SEQUENCE s; FROM t");
+    assert_eq!(version(), "1\n");
+    rows(&open(dir.path()), "INSERT INTO t VALUES (2)");
+    assert_eq!(version(), "2\n");
 }
 
 #[test]

@@ -129,21 +129,6 @@ pub(crate) fn reload(kind: Kind, text: &str, store: &Store) -> Option<Object> {
     Entry::load(&file, &Ok(text.into()), store).object.ok()
 }
 
-/// Whether a change uses something that format version 1 lacks.
-pub(super) fn needs_version_2(change: &Change, store: &Store) -> bool {
-    match change.text.as_ref().and_then(|text| reload(change.file.kind, text, store)) {
-        Some(Object::Sequence(_)) => true,
-        Some(Object::Table(table)) => {
-            let Declarations { columns, checks, keys, comment } = &table.declared;
-            !checks.is_empty()
-                || !keys.is_empty()
-                || comment.is_some()
-                || columns.iter().any(|it| it.comment.is_some() || it.generated.is_some())
-        }
-        _ => false,
-    }
-}
-
 pub(crate) fn not_storable(kind: Kind) -> Error {
     let keyword = kind.name().to_uppercase();
     Error::unsupported(format!("storing this {} in a catalog", kind.name()))

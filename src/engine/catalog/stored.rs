@@ -27,7 +27,6 @@ use swath_sql::statement::Statement as SqlStatement;
 use swath_storage::catalog::{self as disk, Change, Files, Kind};
 use swath_storage::sandbox::Sandbox;
 
-use super::ddl::needs_version_2;
 use super::definitions::{Definitions, Object};
 use super::names::relation_key;
 use super::pending::Pending;
@@ -161,7 +160,7 @@ impl Catalog {
             let changes = decide(&self.definitions(files))?;
             executor.commit()?;
             if let Some(directory) = self.store.as_directory()
-                && changes.iter().any(|change| needs_version_2(change, &self.store))
+                && !changes.is_empty()
             {
                 directory.upgrade_format()?;
             }

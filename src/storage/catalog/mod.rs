@@ -1,8 +1,7 @@
 //! The files of a persistent catalog, and how several processes change them safely.
 //!
 //! ```text
-//! format-version              1, or 2 once it has had a key, check, generated column, comment or
-//!                             sequence
+//! format-version              2, or 1 until the first change to a catalog of that version
 //! views/ macros/ tables/      one .sql file for each definition
 //! schemas/ sequences/         likewise
 //! data/                       immutable Parquet files, which the tables list
@@ -237,7 +236,7 @@ impl Store {
             if !rules.contains(&required) {
                 self.write_atomically(&ignore, &(required + &rules))?;
             }
-            self.write_atomically(&version, &format!("{FIRST_VERSION}\n"))
+            self.write_atomically(&version, &format!("{FORMAT_VERSION}\n"))
         };
         write().map_err(|error| self.cannot_write(&error))
     }
