@@ -10,7 +10,7 @@ use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 use swath_common::error::{Error, ErrorCode, Place, ReadHint, Suits};
 
 const BLOCK_LEN_BYTES: usize = 64 * 1024;
-/// Latin scripts are mostly ASCII, so one is assumed if fewer than one in this many bytes is not.
+/// Accents are rare if fewer than one in this many bytes is not ASCII.
 const ASCII_SHARE: usize = 100;
 /// Undefined in Windows-1252, but letters in Mac Roman: `Å`, `ç`, `è`, `ê` and `ù`.
 const NOT_IN_WINDOWS_1252: [u8; 5] = [0x81, 0x8d, 0x8f, 0x90, 0x9d];
@@ -29,8 +29,7 @@ pub struct Detected {
 /// Detects the encoding of a file that starts with `head`. `truncated` is true if more follows.
 pub(crate) fn detect(head: &[u8], truncated: bool) -> Detected {
     detect_unicode(head, truncated).unwrap_or_else(|| {
-        let non_ascii_count = head.iter().filter(|byte| !byte.is_ascii()).count();
-        let encoding = if non_ascii_count * ASCII_SHARE < head.len() || has_symbols_only(head) {
+        let encoding = if has_rare_accents_only(head) || has_symbols_only(head) {
             encoding_rs::WINDOWS_1252
         } else {
             let deny = chardetng::Iso2022JpDetection::Deny;
@@ -57,6 +56,15 @@ pub(crate) fn detect_unicode(head: &[u8], truncated: bool) -> Option<Detected> {
     error
         .is_none_or(|error| truncated && error.error_len().is_none() || is_nearly_utf_8(head))
         .then_some(Detected { encoding: UTF_8, mark_len_bytes: 0, guessed: false })
+}
+
+/// Whether non-ASCII bytes are rare and mostly stand alone, as in `Tromsø` and `£5`. The statistical
+/// detector is often wrong about those. The words of other scripts are runs of such bytes, and a
+/// file of numbers has them only in its header.
+fn has_rare_accents_only(head: &[u8]) -> bool {
+    let non_ascii_count = head.iter().filter(|byte| !byte.is_ascii()).count();
+    let pair_count = head.array_windows().filter(|[a, b]| !a.is_ascii() && !b.is_ascii()).count();
+    non_ascii_count * ASCII_SHARE < head.len() && pair_count * 2 < non_ascii_count
 }
 
 /// Whether all non-ASCII bytes are common Latin symbols, as in `5 µm`, `20°` and `10£`. The
@@ -198,5 +206,24 @@ mod tests {
         assert_eq!(units.encoding, encoding_rs::WINDOWS_1252);
         let mostly = ["Müller, größe\n".as_bytes(), b"M\xfcller\n"].concat();
         assert_eq!(detect(&mostly, false).encoding, UTF_8, "one byte is wrong, not the others");
+    }
+
+    #[test]
+    fn a_header_above_many_numbers_decides_the_encoding() {
+        use encoding_rs::{GBK, SHIFT_JIS, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252, WINDOWS_1253};
+        for (encoding, header) in [
+            (WINDOWS_1251, "Дата,Сумма"),
+            (WINDOWS_1253, "Ημερομηνία,Ποσό"),
+            (WINDOWS_1250, "Wartość,Ilość"),
+            (SHIFT_JIS, "日付,売上"),
+            (GBK, "日期,金额"),
+            (WINDOWS_1252, "Tromsø,Price (£)"),
+            (WINDOWS_1252, "Größe,m³"),
+            (WINDOWS_1252, "Conceição,Informações"),
+        ] {
+            let text = format!("{header}\n{}", "1234,5678\n".repeat(1000));
+            let (bytes, ..) = encoding.encode(&text);
+            assert_eq!(detect(&bytes, false).encoding, encoding, "{header}");
+        }
     }
 }
