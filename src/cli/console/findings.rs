@@ -48,7 +48,7 @@ impl RowWriter for &mut Findings {
                 self.groups.push(Group { first, count: 0, files: HashSet::new() });
             }
             self.groups[position].count += 1;
-            self.groups[position].files.extend(file.map(String::from));
+            self.groups[position].files.extend(file);
         }
         Ok(())
     }

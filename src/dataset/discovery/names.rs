@@ -70,7 +70,8 @@ impl FileName {
 
     /// Whether it is called `a.csv`, `b.csv` or the like.
     pub(super) fn is_letter(&self) -> bool {
-        matches!(self.stem()[self.directory().len()..].as_bytes(), [only] if only.is_ascii_alphabetic())
+        let name = &self.stem().as_bytes()[self.directory().len()..];
+        matches!(name, [only] if only.is_ascii_alphabetic())
     }
 
     pub(super) fn shape(&self) -> Vec<String> {

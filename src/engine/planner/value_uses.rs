@@ -101,9 +101,11 @@ fn list_sensitive_operands<'a>(
     let (mut operands, is_function): (Vec<&Expr>, bool) = match expr {
         Expr::Cast(cast) => (vec![&cast.expr], false),
         Expr::TryCast(cast) => (vec![&cast.expr], false),
-        Expr::BinaryExpr(BinaryExpr { left, op, right })
-            if matches!(op, Operator::Divide | Operator::IntegerDivide) =>
-        {
+        Expr::BinaryExpr(BinaryExpr {
+            left,
+            op: Operator::Divide | Operator::IntegerDivide,
+            right,
+        }) => {
             return if type_of(expr).is_integer() { vec![left, right] } else { Vec::new() };
         }
         Expr::BinaryExpr(BinaryExpr { left, right, .. }) => (vec![left, right], false),

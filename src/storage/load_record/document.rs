@@ -94,7 +94,7 @@ mod tests {
 
     fn join(parts: &[String]) -> Vec<Document> {
         let mut chunks = Chunks::default();
-        parts.iter().rev().for_each(|part| chunks.add(part).unwrap());
+        parts.iter().rev().for_each(|part| chunks.add(part).expect("a piece"));
         chunks.join()
     }
 
@@ -102,10 +102,10 @@ mod tests {
     fn parts_join_however_they_were_cut() {
         let content =
             Vec::from_iter((0..500_u64).flat_map(|it| hash(it.to_le_bytes()).to_le_bytes()));
-        let document = Document::compress(&content).unwrap();
+        let document = Document::compress(&content).expect("compressed");
         let [short, long] = [188, 1000].map(|len| document.encode("", len));
         for parts in [&short, &long, &[short.clone(), long.clone()].concat()] {
-            assert_eq!(join(parts)[0].decompress().unwrap(), content);
+            assert_eq!(join(parts)[0].decompress().expect("whole"), content);
         }
         assert_eq!(join(&short[1..]), []);
         assert_eq!(join(&short[..short.len() - 1]), []);
