@@ -4,10 +4,11 @@ import re
 
 # By reason: patterns for the names of the functions that are never called. One alias stands for all.
 EXCLUDED = {
-    "depends on the time or on chance": "random uuid uuidv7 now ago current_.*",
-    "describes the system, or has no value": "version typeof has_.*_privilege getvariable error assert_true columns",
+    "depends on the time or on chance": "random setseed uuid uuidv7 now ago current_.*",
+    "describes the system, or has no value": "version typeof has_.*_privilege getenv getvariable error assert_true columns",
     "reads files or runs a query": """
-        read_.* parquet_.* sniff.* check diff files glob partitions rejects sheets query query_table summary file_row_index input_file_name
+        read_.* parquet_.* sniff.* check diff files glob loads partitions rejects sheets query query_table summary file_row_index
+        input_file_name
     """,
     "has another algorithm, as documented": "hash approx_(distinct|quantile|top_k) list_approx_count_distinct",
     "is not in DuckDB, and has no short equivalent there": """
