@@ -38,8 +38,8 @@ class Connection(Exports):
     """A DB-API 2.0 connection with its own engine, tables and settings. Use `connect` to open one."""
 
     __module__ = "swath"
-    # Whether a statement without a result has no rows to fetch, instead of an error.
-    _fetches_after_any_statement = False
+    # Whether cursors and relations behave as DuckDB's do, where the defaults of `swath` differ.
+    _follows_duckdb = False
 
     def __init__(
         self, session: Session, shows_progress: bool | None, reads_variables: bool, spill_dir: Path | None
@@ -283,6 +283,11 @@ class Connection(Exports):
     def _type_names(self, table: Table) -> list[str]:
         """The types of `types` and `description`."""
         return [sql_type(arrow_type) for _, arrow_type in table.fields()]
+
+    def _describe_columns(self, table: Table) -> Description:
+        """The `description` of a cursor or a relation."""
+        columns = zip(table.fields(), self._type_names(table))
+        return [(name, kind, None, None, None, None, None) for (name, _), kind in columns]
 
     def _is_in_transaction(self) -> bool:
         return self._open_session().transaction_status() != "idle"

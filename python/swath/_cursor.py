@@ -131,8 +131,7 @@ class Cursor(Exports):
     def _set_first_rows(self, execution: Execution, table: Table) -> None:
         self._state.execution, self._state.pending = execution, table
         if execution.kind != "done":
-            columns = zip(table.fields(), self._native._type_names(table))
-            self.description = [(name, kind, None, None, None, None, None) for (name, _), kind in columns]
+            self.description = self._native._describe_columns(table)
 
     def _execute_all(self, statements: Iterable[tuple[str, Params]]) -> None:
         self._reset()
@@ -163,7 +162,8 @@ class Cursor(Exports):
         """The rows that were not fetched yet, which are at least `count` unless fewer are left."""
         self._check_open()
         state = self._state
-        has_rows = state.execution and (state.execution.kind != "done" or self._native._fetches_after_any_statement)
+        # In DuckDB, fetching after a statement without a result gives no rows instead of an error.
+        has_rows = state.execution and (state.execution.kind != "done" or self._native._follows_duckdb)
         if not has_rows or state.execution is None or state.pending is None:
             raise ProgrammingError("there are no rows to fetch", ["execute a query first"])
         state.pending = state.pending.slice(state.converted_count - len(state.rows), sys.maxsize)

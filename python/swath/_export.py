@@ -53,7 +53,7 @@ def to_numpy(table: Table) -> dict[str, Any]:
             array = column.to_numpy()
         array = numpy.require(array, requirements="W")
         arrays.append(numpy.ma.array(array, mask=column.is_null().to_numpy()) if column.null_count else array)
-    return dict(zip(unique_names([name for name, _ in table.fields()]), arrays))
+    return dict(zip(_unique_names([name for name, _ in table.fields()]), arrays))
 
 
 def to_polars(table: Table, lazy: bool) -> Any:
@@ -76,16 +76,21 @@ def _to_polars(table: Table) -> Any:
     if len(set(names)) == len(names):
         return polars.DataFrame(table)
     columns = (polars.DataFrame(table.select([index])).to_series() for index in range(len(names)))
-    return polars.DataFrame(dict(zip(unique_names(names), columns)))
+    return polars.DataFrame(dict(zip(_unique_names(names), columns)))
 
 
-def unique_names(names: list[str]) -> list[str]:
+def _unique_names(names: list[str]) -> list[str]:
     """Numbers the names that are repeated."""
     unique: list[str] = []
     for name in names:
         numbered = (f"{name}_{number}" for number in itertools.count(1))
         unique.append(next(new for new in numbered if new not in names + unique) if name in unique else name)
     return unique
+
+
+def number_repeated_columns(frame: Any) -> None:
+    """Gives the columns of a pandas frame unique names."""
+    frame.columns = _unique_names(list(frame.columns))
 
 
 def to_pandas(table: Table, categories: list[list[str] | None]) -> Any:

@@ -97,7 +97,7 @@ class Exports(abc.ABC):
     def fetchdf(self) -> pandas.DataFrame:
         """Like `df`, but repeated column names are numbered: `id`, `id_1`."""
         frame = self.df()
-        frame.columns = _export.unique_names(list(frame.columns))
+        _export.number_repeated_columns(frame)
         return frame
 
     def to_arrow_table(self) -> pyarrow.Table:

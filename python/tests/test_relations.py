@@ -7,6 +7,14 @@ import pyarrow as pa
 import pytest
 
 import swath
+import swath.duckdb
+
+
+@pytest.fixture(params=[swath, swath.duckdb], ids=lambda module: module.__name__)
+def either(request):
+    """A connection of each module that has relations."""
+    with request.param.connect(threads=2) as connection:
+        yield connection
 
 
 def test_a_relation_runs_when_it_is_read(con):
@@ -16,6 +24,60 @@ def test_a_relation_runs_when_it_is_read(con):
     con.sql("INSERT INTO t VALUES (2)")
     assert relation.fetchall() == list(relation) == relation.fetchmany(3) == [(1,), (2,)]
     assert relation.df().shape == relation.pl().shape == pa.table(relation).shape == (2, 1)
+
+
+def test_methods_build_a_query_in_steps(either):
+    numbers = either.query("FROM range(6) t(n) WHERE n > ?", [0])
+    odd = numbers.filter("n % 2 = 1")
+    assert type(numbers) is type(odd) is swath.Relation is swath.duckdb.DuckDBPyRelation
+    assert odd.order("n DESC").limit(2, 1).select("n", "n * 2").fetchall() == [(3, 6), (1, 2)]
+    assert numbers.aggregate("n % 2 AS parity, max(n)").order("parity").fetchall() == [(0, 4), (1, 5)]
+    assert numbers.aggregate("min(n) AS least", "n % 2").order("least").fetchall() == [(1,), (2,)]
+    assert odd.dtypes == ["BIGINT"]
+    assert odd.description == either.execute("FROM odd").description
+    with pytest.raises(swath.ProgrammingError, match="another statement"):
+        numbers.filter("true; SELECT 1")
+
+
+def test_methods_store_a_relation(either):
+    numbers = either.query("FROM range(3) t(n)")
+    numbers.create("stored")
+    stored = either.table("stored")
+    stored.create_view("whole")
+    stored.filter("n > 1").create_view("large")
+    numbers.insert_into("stored")
+    assert len(either.table("whole")) == 6
+    assert either.table("large").fetchall() == [(2,), (2,)]
+    for relation, name in [(stored, "whole"), (stored.limit(1), "large")]:
+        with pytest.raises(swath.ProgrammingError, match="already exists"):
+            relation.create_view(name, replace=False)
+
+
+def test_to_csv_takes_the_options_of_pandas(either, tmp_path):
+    relation = either.query("SELECT 'a' AS s, NULL AS n")
+    relation.to_csv(tmp_path / "a.csv", sep=";", na_rep="none")
+    assert (tmp_path / "a.csv").read_text() == "s;n\na;none\n"
+
+
+def test_only_swath_duckdb_binds_a_relation_at_once(con):
+    relation = con.query("SELECT 1").select("missing")
+    with pytest.raises(swath.BinderException):
+        relation.fetchall()
+    with swath.duckdb.connect() as connection, pytest.raises(swath.CatalogException):
+        connection.table("missing")
+
+
+@pytest.mark.parametrize(
+    ("module", "rows", "names"),
+    [(swath, [(0, 0), (1, 0)], ["i", "i"]), (swath.duckdb, [(1, 0)], ["i", "i_1"])],
+)
+def test_fetchall_and_df_follow_the_module_of_the_connection(module, rows, names):
+    with module.connect() as connection:
+        relation = connection.query("SELECT a.i, b.i FROM range(2) a(i), range(1) b(i) ORDER BY 1")
+        assert relation.fetchone() == (0, 0)
+        assert relation.fetchall() == rows
+        assert relation.fetchall() == [(0, 0), (1, 0)]
+        assert list(relation.df()) == names
 
 
 @pytest.mark.parametrize("sql", ["CREATE TABLE t (a INT)", "SELECT 1 AS a INTO t", "SELECT 1; SELECT 2", ""])

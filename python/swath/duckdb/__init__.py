@@ -13,7 +13,8 @@ from typing import Any
 import swath
 
 from ._connection import DuckDBPyConnection, connect, default_connection
-from ._relation import DuckDBPyRelation
+
+DuckDBPyRelation = swath.Relation
 
 __all__ = ["DuckDBPyConnection", "DuckDBPyRelation", "connect", "default_connection"]
 

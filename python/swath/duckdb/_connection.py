@@ -8,15 +8,15 @@ import weakref
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from .. import _config, _connection
+from .. import _config, _connection, _export
 from .._errors import IOException, ProgrammingError
 from .._execution import Script, with_sql
 from .._params import Params
+from .._relation import Relation, query_over
 from .._result import Result
 from .._spool import Path
 from .._swath import Session, Table
 from .._types import NestedType
-from ._relation import DuckDBPyRelation
 
 _SETTINGS = {"swath.duckdb_names": True, "swath.immediate_file_writes": True}
 # DuckDB's methods have the names of pandas for these options of the SQL functions.
@@ -40,7 +40,7 @@ class DuckDBPyConnection(_connection.Connection):
     """A session with its own transaction, temporary objects and registered frames."""
 
     __module__ = "swath.duckdb"
-    _fetches_after_any_statement = True
+    _follows_duckdb = True
     rowcount = -1
 
     def __init__(self, session: Session, like: _connection.Connection) -> None:
@@ -84,7 +84,7 @@ class DuckDBPyConnection(_connection.Connection):
                 has_rows = execution.kind != "done" and not last.gives_count()
                 return Result(self, execution, table) if has_rows else None
             values = {name: script.values[name] for name in last.parameters() if name in script.values}
-        return DuckDBPyRelation(self, query, last, values, self._find_inputs(last))
+        return Relation(self, query, last, values, self._find_inputs(last))
 
     query = from_query = sql
 
@@ -96,9 +96,9 @@ class DuckDBPyConnection(_connection.Connection):
     from_parquet = _connection.Connection.read_parquet
     view = _connection.Connection.table
 
-    def from_df(self, frame: object) -> DuckDBPyRelation:
+    def from_df(self, frame: object) -> Relation:
         """A lazy relation for a data frame or an Arrow table."""
-        return DuckDBPyRelation._over(self, "FROM __rows", self._to_input("frame", frame))
+        return query_over(self, "FROM __rows", self._to_input("frame", frame))
 
     from_arrow = from_df
 
@@ -109,7 +109,9 @@ class DuckDBPyConnection(_connection.Connection):
 
     def df(self, *, categories: bool | None = None) -> Any:
         """The remaining rows as a pandas frame, in which repeated column names are numbered."""
-        return DuckDBPyRelation._with_unique_names(super().df(categories=categories))
+        frame = super().df(categories=categories)
+        _export.number_repeated_columns(frame)
+        return frame
 
     def close(self) -> None:
         """Closes this connection and its cursors."""
