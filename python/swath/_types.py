@@ -49,25 +49,6 @@ def sql_type(arrow_type: str) -> str:
     return f"DECIMAL({arguments.replace(' ', '')}" if name == "DECIMAL" else name
 
 
-class NestedType(str):
-    """The whole name of a nested type, such as `VARCHAR[]`. It also equals its kind, such as `LIST`."""
-
-    _kind: str
-
-    def __new__(cls, name: str, kind: str = "") -> NestedType:
-        nested = super().__new__(cls, name)
-        nested._kind = kind
-        return nested
-
-    def __eq__(self, other: object) -> bool:
-        return super().__eq__(other) is True or other == self._kind
-
-    def __ne__(self, other: object) -> bool:
-        return not self == other
-
-    __hash__ = str.__hash__
-
-
 class TypeGroup:
     """Compares equal to the type codes of its group in `Cursor.description`."""
 

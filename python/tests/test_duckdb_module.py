@@ -1,6 +1,5 @@
 """`swath.duckdb`: DuckDB's behavior where the defaults of `swath` differ."""
 
-import pickle
 from concurrent.futures import ThreadPoolExecutor
 
 import pandas as pd
@@ -94,8 +93,6 @@ def test_a_database_in_memory_lasts_as_long_as_its_connections(tmp_path):
 
 def test_nested_types_and_function_names():
     types = duckdb.sql("SELECT ['a'], {'n': [1::INTEGER]}, 1::INTEGER").types
-    assert list(map(str, types)) == ["VARCHAR[]", "STRUCT(n INTEGER[])", "INTEGER"]
-    assert types == pickle.loads(pickle.dumps(types)) == ["LIST", "STRUCT", "INTEGER"]
-    assert types[0] != "STRUCT"
+    assert types == ["VARCHAR[]", "STRUCT(n INTEGER[])", "INTEGER"]
     sql = "SELECT SUM(ABS(n)), COUNT(*) FROM range(3) t(n)"
     assert duckdb.sql(sql).columns == ["sum(abs(n))", "count_star()"]

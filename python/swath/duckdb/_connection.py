@@ -16,7 +16,6 @@ from .._relation import Relation, query_over
 from .._result import Result
 from .._spool import Path
 from .._swath import Session, Table
-from .._types import NestedType
 
 _SETTINGS = {"swath.duckdb_names": True, "swath.immediate_file_writes": True}
 # DuckDB's methods have the names of pandas for these options of the SQL functions.
@@ -125,8 +124,9 @@ class DuckDBPyConnection(_connection.Connection):
         return self
 
     def _type_names(self, table: Table) -> list[str]:
+        """A nested type has the types of its elements, as in `VARCHAR[]`."""
         names = zip(super()._type_names(table), table.type_names())
-        return [NestedType(whole, kind) if kind in ("LIST", "STRUCT", "MAP") else kind for kind, whole in names]
+        return [whole if kind in ("LIST", "STRUCT", "MAP") else kind for kind, whole in names]
 
 
 def connect(
