@@ -150,9 +150,8 @@ def test_sqlalchemy_has_transactions(catalog, level):
         assert reader.sql(IDS).fetchall() == [(2,)]
 
 
-@pytest.mark.parametrize(("query", "options"), [("?autocommit=true", {}), ("", {"isolation_level": "AUTOCOMMIT"})])
-def test_sqlalchemy_can_commit_each_statement(catalog, query, options):
-    engine = create_engine(f"swath:///{catalog}{query}", **options)
+def test_sqlalchemy_can_commit_each_statement(catalog):
+    engine = create_engine(f"swath:///{catalog}", isolation_level="AUTOCOMMIT")
     with engine.begin() as connection, swath.connect(catalog) as reader:
         connection.exec_driver_sql("DELETE FROM orders WHERE id = 1")
         assert reader.sql(IDS).fetchall() == [(2,)]

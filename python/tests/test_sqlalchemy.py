@@ -306,8 +306,8 @@ def test_a_named_database_in_memory_has_no_transactions():
     engine.dispose()
 
 
-def test_with_autocommit_a_rollback_reports_the_writes_that_stay():
-    engine = sa.create_engine("swath://?autocommit=true")
+def test_without_transactions_a_rollback_reports_the_writes_that_stay():
+    engine = sa.create_engine("swath://", isolation_level="READ UNCOMMITTED")
     run(engine, "CREATE TABLE t (a INTEGER)")
     insert = sa.text("INSERT INTO t VALUES (1)")
     with pytest.warns(swath.Note, match="not rolled back") as notes:

@@ -29,7 +29,7 @@ from .types import COLSPECS, TypeCompiler
 
 _URL_OPTIONS: dict[str, Callable[[str], object]] = {
     **dict.fromkeys(["memory", "cluster", "cluster_key", "spill_dir", "allow_dirs"], str),
-    **dict.fromkeys(["autocommit", "cache", "progress", "variables"], util.asbool),
+    **dict.fromkeys(["cache", "progress", "variables"], util.asbool),
     "threads": int,
     "timeout": float,
 }
@@ -140,11 +140,11 @@ class SwathDialect(ReflectingDialect):
                 raise exc.ArgumentError(f"invalid value for the URL option `{name}`: {values[-1]!r}") from error
         return [], options
 
-    def connect(self, *args: Any, autocommit: bool = False, **options: Any) -> Handle:
+    def connect(self, *args: Any, **options: Any) -> Handle:
         with self._lock:
             self._native = self._native or connect(*args, **options)
             # A named database in memory has no transactions.
-            return Handle(self._native, READ_UNCOMMITTED if autocommit or self._native._shared_as else READ_COMMITTED)
+            return Handle(self._native, READ_UNCOMMITTED if self._native._shared_as else READ_COMMITTED)
 
     def get_driver_connection(self, connection: Any) -> Connection:
         return connection.native
