@@ -91,8 +91,29 @@ def test_a_database_in_memory_lasts_as_long_as_its_connections(tmp_path):
     assert duckdb.connect(":memory:shared").sql("SHOW TABLES").fetchall() == []
 
 
-def test_nested_types_and_function_names():
+def test_every_connection_and_cursor_has_the_names_of_duckdb(tmp_path):
+    (tmp_path / "pairs.csv").write_text("1,2\n3,4\n")
+    sql = f"SELECT column0, SUM(ABS(column1)), COUNT(*) FROM '{tmp_path}/pairs.csv' GROUP BY ALL"
+    connections = [
+        duckdb.connect(),
+        duckdb.connect(":default:"),
+        duckdb.connect(":memory:names"),
+        duckdb.connect(":memory:names"),
+        duckdb.connect(tmp_path / "db"),
+        duckdb.connect(tmp_path / "db", read_only=True),
+    ]
+    for connection in connections:
+        with connection:
+            for session in (connection, connection.cursor()):
+                assert session.sql(sql).columns == ["column0", "sum(abs(column1))", "count_star()"]
+
+
+@pytest.mark.xfail(strict=True, reason="the engine names the columns of an inlined query before it applies the setting")
+def test_a_relation_keeps_the_names_of_duckdb_in_another_query():
+    totals = duckdb.sql("SELECT SUM(n), COUNT(*) FROM range(3) t(n)")
+    assert totals.limit(1).columns == ["sum(n)", "count_star()"]
+
+
+def test_nested_types():
     types = duckdb.sql("SELECT ['a'], {'n': [1::INTEGER]}, 1::INTEGER").types
     assert types == ["VARCHAR[]", "STRUCT(n INTEGER[])", "INTEGER"]
-    sql = "SELECT SUM(ABS(n)), COUNT(*) FROM range(3) t(n)"
-    assert duckdb.sql(sql).columns == ["sum(abs(n))", "count_star()"]
