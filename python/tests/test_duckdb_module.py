@@ -108,7 +108,6 @@ def test_every_connection_and_cursor_has_the_names_of_duckdb(tmp_path):
                 assert session.sql(sql).columns == ["column0", "sum(abs(column1))", "count_star()"]
 
 
-@pytest.mark.xfail(strict=True, reason="the engine names the columns of an inlined query before it applies the setting")
 def test_a_relation_keeps_the_names_of_duckdb_in_another_query():
     totals = duckdb.sql("SELECT SUM(n), COUNT(*) FROM range(3) t(n)")
     assert totals.limit(1).columns == ["sum(n)", "count_star()"]

@@ -30,10 +30,12 @@ def test_annotations_and_removal(con):
     con.create_function("Words", words)
     assert con.sql("SELECT words('a b c', 2)").fetchall() == [(["a", "b"],)]
     con.remove_function("words")
+    con.create_function("upper", words)
+    assert con.sql("SELECT upper('a b', 1), ucase('a')").fetchall() == [(["a"], "A")]
     for fail in (
         lambda: con.sql("SELECT words('a', 1)"),
         lambda: con.remove_function("words"),
-        lambda: con.create_function("upper", words),
+        lambda: con.create_function("substring", words),
         lambda: con.create_function("f", lambda x: x),
     ):
         with pytest.raises(swath.ProgrammingError):

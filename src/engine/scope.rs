@@ -7,7 +7,6 @@ use swath_common::error::{Error, Result};
 use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::binder::references::table_names;
 use swath_sql::desugar::name_described;
-use swath_sql::locations::sources::check_no_nested_statement;
 use swath_sql::params::Params;
 use swath_sql::parser::with_stack;
 use swath_sql::statement::Statement as SqlStatement;
@@ -90,12 +89,10 @@ impl Session {
     }
 
     fn query_entry(&self, mut parsed: SqlStatement, params: &Params) -> Result<Option<Entry>> {
-        if parsed.as_query().is_none_or(|query| check_no_nested_statement(query).is_err()) {
-            return Ok(None);
-        }
+        self.resolver().apply_name_setting(&mut parsed);
         name_described(&mut parsed);
         self.resolver().bind_locations(&mut parsed, params)?;
-        self.resolver().bind_params(&mut parsed, params, false)?;
+        self.resolver().bind_params(&mut parsed, params)?;
         let tables = table_names(&parsed);
         let query_count = 1 + apply_scope(&self.scope, &self.catalog, &mut parsed);
         if query_count > QUERIES_MAX {

@@ -143,6 +143,7 @@ impl Session {
             runtime: &self.runtime,
             opener: &self.opener,
             bounds: None,
+            checks_operations: false,
         }
     }
 

@@ -1,6 +1,7 @@
 //! Registration of a program's functions: scalar, aggregate, window and table functions.
 //!
-//! Rewrites and optimizer rules recognize built-in functions by name, so those names are reserved.
+//! The binder and the optimizer recognize built-in functions by name. So a function that has such a
+//! name is registered under another, to which the calls that a user writes are directed.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -16,11 +17,29 @@ use swath_functions::closure::aggregate::{self, AggregateState, AggregateUpdate}
 use swath_functions::closure::scalar::{self, ScalarFunction};
 use swath_functions::closure::table::ClosureTable;
 use swath_functions::closure::values::{FunctionArgument, FunctionResult};
+use swath_functions::registry::INTERNAL_PREFIX;
+use swath_functions::renamed;
 
 use super::catalog::listing::is_built_in;
 use super::catalog::shared::Function;
 use super::catalog::zoned_table::ZonedFunction;
 use super::session::Session;
+
+/// The parser turns a call of one of these into syntax of its own.
+const KEYWORD_CALLS: [&str; 12] = [
+    "cast",
+    "ceil",
+    "columns",
+    "extract",
+    "floor",
+    "overlay",
+    "position",
+    "substr",
+    "substring",
+    "trim",
+    "try",
+    "try_cast",
+];
 
 impl Session {
     /// Registers a closure as a scalar function, replacing any function that was registered under
@@ -31,13 +50,15 @@ impl Session {
     ///
     /// The closure can have up to four arguments. Inside `TRY`, its failure gives NULL.
     ///
-    /// These rules apply to all registered functions. Names are case-insensitive, and most built-in
-    /// names are reserved; later releases will not reserve more. The functions run locally, even on
-    /// a cluster. A session that has registered one uses neither the aggregate cache nor the stored
-    /// results of materialized views.
+    /// These rules apply to all registered functions. Names are case-insensitive. A function with
+    /// a built-in name hides that one from the calls in a statement, and changes no other built-in
+    /// function. Reserved are the names that begin with `swath_`, and those that SQL has a syntax
+    /// for, such as `substring` and `cast`. The functions run locally, even on a cluster. A session
+    /// that has registered one uses neither the aggregate cache nor the stored results of
+    /// materialized views.
     ///
     /// # Errors
-    /// When a built-in function has that name.
+    /// When the name is reserved.
     pub fn register_function<Types: 'static>(
         &self,
         name: &str,
@@ -50,7 +71,7 @@ impl Session {
     /// [`Session::register_function`] for a closure that must be called anew for every row.
     ///
     /// # Errors
-    /// When a built-in function has that name.
+    /// When the name is reserved.
     pub fn register_volatile_function<Types: 'static>(
         &self,
         name: &str,
@@ -64,7 +85,7 @@ impl Session {
     /// an array for each argument, with its NULLs, and the number of rows.
     ///
     /// # Errors
-    /// When a built-in function has that name.
+    /// When the name is reserved.
     pub fn register_array_function(
         &self,
         name: &str,
@@ -89,7 +110,7 @@ impl Session {
     /// `ORDER BY` in its call, or a sliding window frame.
     ///
     /// # Errors
-    /// When a built-in function has that name.
+    /// When the name is reserved.
     pub fn register_aggregate<S: AggregateState, A: FunctionArgument, R: FunctionResult>(
         &self,
         name: &str,
@@ -105,7 +126,7 @@ impl Session {
     /// arguments of the call and returns batches with the column types of `schema`.
     ///
     /// # Errors
-    /// When a built-in function has that name.
+    /// When the name is reserved.
     pub fn register_table_function<E: Display>(
         &self,
         name: &str,
@@ -124,9 +145,9 @@ impl Session {
     /// Removes the function that was registered under a name, if there is one.
     ///
     /// # Errors
-    /// When a built-in function has that name.
+    /// When the name is reserved.
     pub fn deregister_function(&self, name: &str) -> Result<()> {
-        let name = self.claim_name(name)?;
+        let name = session_name(&self.claim_name(name)?);
         if let Some(registry) = &self.registry {
             registry.change(|all| drop(all.functions.remove(&name)));
         }
@@ -137,50 +158,56 @@ impl Session {
     ///
     /// Unlike the other methods, it does not check whether the name is reserved.
     pub fn register_udf(&self, function: ScalarUDF) {
-        let function = match lower_case_alias(function.name()) {
-            Some(alias) => function.with_aliases([alias]),
-            None => function,
-        };
-        self.add_function(function.name().to_lowercase(), Function::Scalar(function));
+        for name in session_names(function.name(), function.aliases()) {
+            let is_plain = name == function.name() && function.aliases().is_empty();
+            let named =
+                if is_plain { function.clone() } else { renamed::scalar(name.clone(), &function) };
+            self.add_function(name, Function::Scalar(named));
+        }
     }
 
     /// Registers a DataFusion aggregate function.
     ///
     /// # Errors
-    /// When a built-in function has its name or one of its aliases.
+    /// When its name or one of its aliases is reserved.
     pub fn register_udaf(&self, function: AggregateUDF) -> Result<()> {
         self.claim_names(function.name(), function.aliases())?;
         let function = with_distinct(function);
-        let function = match lower_case_alias(function.name()) {
-            Some(alias) => function.with_aliases([alias]),
-            None => function,
-        };
-        self.add_function(function.name().to_lowercase(), Function::Aggregate(function));
+        for name in session_names(function.name(), function.aliases()) {
+            let is_plain = name == function.name() && function.aliases().is_empty();
+            let named = if is_plain {
+                function.clone()
+            } else {
+                renamed::aggregate(name.clone(), &function)
+            };
+            self.add_function(name, Function::Aggregate(named));
+        }
         Ok(())
     }
 
     /// Registers a DataFusion window function.
     ///
     /// # Errors
-    /// When a built-in function has its name or one of its aliases.
+    /// When its name or one of its aliases is reserved.
     pub fn register_udwf(&self, function: WindowUDF) -> Result<()> {
         self.claim_names(function.name(), function.aliases())?;
-        let function = match lower_case_alias(function.name()) {
-            Some(alias) => function.with_aliases([alias]),
-            None => function,
-        };
-        self.add_function(function.name().to_lowercase(), Function::Window(function));
+        for name in session_names(function.name(), function.aliases()) {
+            let is_plain = name == function.name() && function.aliases().is_empty();
+            let named =
+                if is_plain { function.clone() } else { renamed::window(name.clone(), &function) };
+            self.add_function(name, Function::Window(named));
+        }
         Ok(())
     }
 
     /// Registers a DataFusion table function.
     ///
     /// # Errors
-    /// When a built-in function has that name.
+    /// When the name is reserved.
     pub fn register_udtf(&self, name: &str, function: Arc<dyn TableFunctionImpl>) -> Result<()> {
         let name = self.claim_name(name)?;
         let function = Arc::new(ZonedFunction { name: name.clone(), function });
-        self.add_function(name, Function::Table(function));
+        self.add_function(session_name(&name), Function::Table(function));
         Ok(())
     }
 
@@ -202,12 +229,12 @@ impl Session {
     /// Frees a name in this session for a new function, and returns it in lower case.
     fn claim_name(&self, name: &str) -> Result<String> {
         let name = name.to_lowercase();
-        if is_built_in(&name) {
-            return Err(Error::usage(format!("`{name}` is the name of a built-in function"))
+        if name.starts_with(INTERNAL_PREFIX) || KEYWORD_CALLS.contains(&name.as_str()) {
+            return Err(Error::usage(format!("the function name `{name}` is reserved"))
                 .with_code(ErrorCode::DuplicateObject)
                 .hint(format!("use another name, such as my_{name}")));
         }
-        self.catalog.remove_function(&name);
+        self.catalog.remove_function(&session_name(&name));
         Ok(name)
     }
 
@@ -217,8 +244,13 @@ impl Session {
     }
 }
 
-/// Unquoted names are looked up in lower case. DataFusion accepts only static strings as aliases.
-fn lower_case_alias(name: &str) -> Option<&'static str> {
+/// The name under which the session has a function of the program. Unquoted names are looked up in
+/// lower case.
+fn session_name(name: &str) -> String {
     let lower = name.to_lowercase();
-    (lower != name).then(|| &*lower.leak())
+    if is_built_in(&lower) { format!("{}{lower}", renamed::PREFIX) } else { lower }
+}
+
+fn session_names(name: &str, aliases: &[String]) -> Vec<String> {
+    std::iter::once(name).chain(aliases.iter().map(String::as_str)).map(session_name).collect()
 }

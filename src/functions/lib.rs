@@ -6,16 +6,17 @@
 //!
 //! Choose the first of these that works:
 //!
-//! 1. A **macro**, if other functions can express it. Its definition is one line of SQL in the
-//!    registry entry. An argument that the definition names twice is evaluated twice.
+//! 1. A **composition** in `sql/built_in/`, if other functions can express it. It builds the
+//!    expression that the binder binds in place of the call. An argument that it uses twice is
+//!    evaluated twice.
 //! 2. A **UDF**, if it needs its own computation or depends on the types of its arguments.
 //! 3. An **AST rewrite** in `sql/desugar/expr/`, only if the syntax of the call matters, as with
 //!    named arguments or a literal that selects the function.
 //!
-//! If a name has several definitions, the earliest stage wins: the rewrites in
-//! `sql/macros/call_rewrites.rs`, the user's macro, the built-in macro, the rewrites in
-//! `sql/desugar/`, a UDF that the program registered, our UDF, and last DataFusion's function. A
-//! macro matches by name and number of arguments, so `max(x, n)` is a macro and `max(x)` a UDF.
+//! A call that a user has written means the user's macro, or else the function that the program has
+//! registered, or else the built-in function. Calls within a built-in function mean only built-in
+//! ones. A composition matches by name and number of arguments, so `max(x, n)` is one and `max(x)`
+//! is a UDF.
 //!
 //! Then:
 //!
@@ -57,6 +58,7 @@ pub mod math;
 pub mod operators;
 mod polymorphic_function;
 pub mod registry;
+pub mod renamed;
 pub mod single_row_check;
 pub mod string;
 pub mod struct_map;

@@ -1,10 +1,9 @@
-//! The function registry: the names, properties, documentation and macro definition of every
-//! built-in function.
+//! The function registry: the names, properties and documentation of every built-in function.
 //!
 //! The entries are in the `catalog.rs` of each category. The planner and the optimizer ask the
 //! registry about a function instead of keeping lists of names, and `.functions`, completion, hints
-//! and `docs/reference/functions.md` are generated from it. Entries are static data, and nothing in them is
-//! parsed until it is needed, because start-up time is measured in milliseconds.
+//! and `docs/reference/functions.md` are generated from it. Entries are static data, because
+//! start-up time is measured in milliseconds.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
@@ -13,12 +12,12 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::Documentation;
 
 use super::{
-    aggregate, cast, conditional, datetime, json, list, math, string, struct_map, table, utility,
-    window,
+    aggregate, cast, conditional, datetime, json, list, math, renamed, string, struct_map, table,
+    utility, window,
 };
 
 /// The prefix of the functions that only rewritten statements and plans call.
-const INTERNAL_PREFIX: &str = "swath_";
+pub const INTERNAL_PREFIX: &str = "swath_";
 
 /// The heading and the entries of each category, in the order of the manual.
 static CATEGORIES: [(&str, &[Entry]); 13] = [
@@ -105,9 +104,6 @@ pub enum Property {
     /// An internal function that only checks or normalizes its argument; EXPLAIN shows the argument
     /// alone.
     HiddenInExplain,
-    /// A program's function or a macro of this name takes precedence. Every new function needs
-    /// this, because a program written for an earlier release may use its name.
-    Replaceable,
 }
 
 /// The role of a parameter in a function that is generic over the type of the items of lists.
@@ -126,7 +122,6 @@ pub(crate) struct Entry {
     example: &'static str,
     aliases: &'static [&'static str],
     properties: &'static [Property],
-    macros: &'static [&'static str],
     generic: &'static [Parameter],
 }
 
@@ -140,7 +135,7 @@ pub(crate) const fn function(
     description: &'static str,
     example: &'static str,
 ) -> Entry {
-    Entry { syntax, description, example, aliases: &[], properties: &[], macros: &[], generic: &[] }
+    Entry { syntax, description, example, aliases: &[], properties: &[], generic: &[] }
 }
 
 /// An entry that only gives properties to a name. Users do not see it.
@@ -150,19 +145,13 @@ pub(crate) const fn unlisted(name: &'static str) -> Entry {
 
 impl Entry {
     /// Lists other names, which share the syntax and the properties. This does not define them:
-    /// each must be an alias of the UDF, a macro or a rewrite.
+    /// each must be an alias of the UDF, or known to `sql/built_in`.
     pub(crate) const fn aliases(self, aliases: &'static [&'static str]) -> Self {
         Entry { aliases, ..self }
     }
 
     pub(crate) const fn properties(self, properties: &'static [Property]) -> Self {
         Entry { properties, ..self }
-    }
-
-    /// Defines built-in macros, each as the text that would follow CREATE MACRO. A macro whose name
-    /// is neither the function's nor an alias is a helper, and is not documented.
-    pub(crate) const fn macros(self, macros: &'static [&'static str]) -> Self {
-        Entry { macros, ..self }
     }
 
     /// The binder gives the items of these parameters one type. The last parameter may be repeated.
@@ -214,7 +203,7 @@ pub(super) fn is_in_catalog(name: &str, catalogs: &[&[Entry]]) -> bool {
     })
 }
 
-/// Whether a built-in function or macro has this lower-case name or alias.
+/// Whether a built-in function has this lower-case name or alias.
 pub fn is_built_in(name: &str) -> bool {
     name.starts_with(INTERNAL_PREFIX) || find_entry(name).is_some()
 }
@@ -288,11 +277,6 @@ pub fn is_cacheable(name: &str) -> bool {
     name.starts_with(INTERNAL_PREFIX) || find_entry(name).is_some_and(Entry::is_listed)
 }
 
-/// The unparsed definitions of the built-in macros, such as `mod(a, b) AS a % b`.
-pub fn macro_definitions() -> impl Iterator<Item = &'static str> {
-    entries().flat_map(|entry| entry.macros).copied()
-}
-
 /// A function as `.functions` and the manual describe it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FunctionDoc {
@@ -315,7 +299,9 @@ pub fn describe(state: &SessionState) -> Vec<FunctionDoc> {
         }
     }
     for (name, documentation) in registered_functions(state) {
-        if !name.starts_with(INTERNAL_PREFIX) {
+        if let Some(name) = name.strip_prefix(renamed::PREFIX) {
+            docs.insert(name, document_udf(name, documentation()));
+        } else if !name.starts_with(INTERNAL_PREFIX) {
             docs.entry(name).or_insert_with(|| document_udf(name, documentation()));
         }
     }
@@ -373,27 +359,11 @@ mod tests {
 
     use super::*;
 
-    fn macro_name(definition: &str) -> &str {
-        definition.split_once('(').expect("a macro has a parameter list").0
-    }
-
     #[test]
     fn each_name_has_one_entry() {
         let mut seen = HashSet::new();
         for name in entries().flat_map(Entry::names) {
             assert!(seen.insert(name), "{name} has two entries");
-        }
-    }
-
-    #[test]
-    fn each_macro_is_defined_in_its_own_entry() {
-        for entry in entries() {
-            for name in entry.macros.iter().copied().map(macro_name) {
-                let name = name.strip_prefix("swath_distinct_").unwrap_or(name);
-                let is_helper = name.starts_with(&format!("{}_", entry.name()));
-                let is_own = entry.names().any(|candidate| candidate == name);
-                assert!(is_own || is_helper, "{name} is defined in the entry of {}", entry.name());
-            }
         }
     }
 

@@ -24,9 +24,8 @@ use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::units::format_count;
 
 use super::parser::dialect::{IN_VALUE, NOT_IN_VALUE, is_glob, is_null_test};
-use super::statement::Statement;
 use crate::ast::inspect::{is_subquery, positional_args};
-use crate::ast::visit::walk;
+use crate::survey::Surveyed;
 
 /// Expressions nested deeper than this are rejected before they can exhaust the stack.
 /// Limit (Queries): Nesting depth of a statement; a subquery in `FROM` counts twice
@@ -224,9 +223,9 @@ impl Retries {
 /// # Errors
 /// When CTEs that use another one twice, or expressions that repeat an operand such as `coalesce`
 /// and BETWEEN, or subqueries in expressions, are nested about twenty levels deep.
-pub fn check_copies(statement: &Statement, planning_limit: Option<Duration>) -> Result<()> {
-    let mut copies = ExpandedSize { open: vec![0], ..ExpandedSize::default() };
-    if walk(statement, &mut copies).is_break() {
+pub fn check_copies(statement: &Surveyed, planning_limit: Option<Duration>) -> Result<()> {
+    let copies = &statement.survey().size;
+    if copies.is_too_deep {
         let message = format!(
             "subqueries in expressions are nested more than {SUBQUERY_DEPTH_MAX} levels deep"
         );
@@ -234,7 +233,7 @@ pub fn check_copies(statement: &Statement, planning_limit: Option<Duration>) -> 
             .with_code(ErrorCode::LimitExceeded)
             .hint("store an inner result first: CREATE TABLE t AS ..."));
     }
-    if copies.open[0].saturating_sub(copies.written_count) <= words_max(planning_limit) {
+    if copies.total.saturating_sub(copies.written_count) <= words_max(planning_limit) {
         return Ok(());
     }
     let message = "the statement is too large to plan after its repeated parts are expanded";
@@ -246,17 +245,18 @@ pub fn check_copies(statement: &Statement, planning_limit: Option<Duration>) -> 
         .hint(MORE_TIME))
 }
 
-/// Counts the nodes of a tree, both as written and after repeated parts are expanded. Stops at a
-/// subquery that is nested too deeply.
+/// Counts the nodes of a tree, both as written and after repeated parts are expanded.
 #[derive(Default)]
-struct ExpandedSize {
-    written_count: usize,
+pub(crate) struct ExpandedSize {
+    pub(crate) written_count: usize,
+    total: usize,
     subquery_depth: usize,
+    is_too_deep: bool,
     /// The expanded size so far of each node that is being visited.
     open: Vec<usize>,
-    /// How many copies of these operands there will be.
-    operands: HashMap<*const Expr, usize>,
-    names: HashMap<*const Query, String>,
+    /// How many copies there will be of the operands at these addresses.
+    operands: HashMap<usize, usize>,
+    names: HashMap<usize, String>,
     tables: HashMap<String, usize>,
 }
 
@@ -268,9 +268,8 @@ impl ExpandedSize {
     }
 
     fn add(&mut self, count: usize) -> ControlFlow<()> {
-        if let Some(outer) = self.open.last_mut() {
-            *outer = outer.saturating_add(count);
-        }
+        let outer = self.open.last_mut().unwrap_or(&mut self.total);
+        *outer = outer.saturating_add(count);
         ControlFlow::Continue(())
     }
 }
@@ -282,14 +281,14 @@ impl Visitor for ExpandedSize {
         /// The operators of a query cost as much as this many expressions.
         const QUERY_WEIGHT: usize = 10;
         for table in query.with.iter().flat_map(|with| &with.cte_tables) {
-            self.names.insert(&raw const *table.query, table.alias.name.value.to_lowercase());
+            self.names.insert(address(table.query.as_ref()), table.alias.name.value.to_lowercase());
         }
         self.begin(QUERY_WEIGHT)
     }
 
     fn post_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
         let count = self.open.pop().unwrap_or_default();
-        let Some(name) = self.names.remove(&std::ptr::from_ref(query)) else {
+        let Some(name) = self.names.remove(&address(query)) else {
             return self.add(count);
         };
         self.tables.insert(name, count);
@@ -302,12 +301,9 @@ impl Visitor for ExpandedSize {
 
     fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
         self.subquery_depth += usize::from(is_subquery(expr));
-        if self.subquery_depth > SUBQUERY_DEPTH_MAX {
-            return ControlFlow::Break(());
-        }
+        self.is_too_deep |= self.subquery_depth > SUBQUERY_DEPTH_MAX;
         let (operands, times) = copied(expr);
-        self.operands
-            .extend(operands.into_iter().map(|operand| (std::ptr::from_ref(operand), times)));
+        self.operands.extend(operands.into_iter().map(|operand| (address(operand), times)));
         self.add(pattern_len(expr))?;
         self.begin(1)
     }
@@ -315,9 +311,13 @@ impl Visitor for ExpandedSize {
     fn post_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
         let count = self.open.pop().unwrap_or_default();
         self.subquery_depth -= usize::from(is_subquery(expr));
-        let times = self.operands.remove(&std::ptr::from_ref(expr)).unwrap_or(1);
+        let times = self.operands.remove(&address(expr)).unwrap_or(1);
         self.add(count.saturating_mul(times))
     }
+}
+
+fn address<T>(node: &T) -> usize {
+    std::ptr::from_ref(node).addr()
 }
 
 /// The length of the regular expression in a call. Each character becomes a node of its tree.

@@ -1,7 +1,7 @@
 //! Finds each [`Difference`] that syntax alone shows. The binder finds those that depend on types.
 
-use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr};
-use swath_common::notes::{Difference, Notes};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, DataType, Expr};
+use swath_common::notes::{Difference, NoteKind, Notes};
 use swath_functions::registry::{Property, has_property};
 use swath_functions::string::re2;
 
@@ -9,12 +9,36 @@ use crate::ast::inspect::{arguments, is_called, positional, text_in, unparenthes
 use crate::ast::visit::has;
 use crate::statement::Statement;
 
-/// Adds the remarks on a statement whose macros are not yet expanded.
+/// Adds the remarks on a definition, whose macros are not expanded.
 pub fn remark_on_syntax(statement: &Statement, notes: &Notes) {
     has(statement, |expr| {
-        find_difference(expr).into_iter().for_each(|found| found.remark(notes));
+        remark_on_expr(expr, notes);
         false
     });
+}
+
+/// The same for one node.
+pub(crate) fn remark_on_expr(expr: &Expr, notes: &Notes) {
+    find_difference(expr).into_iter().for_each(|found| found.remark(notes));
+    if let Expr::Cast { data_type, .. } = expr {
+        remark_on_type(data_type, notes);
+    }
+}
+
+/// Notes the first string type of a statement that has a length limit.
+pub(crate) fn remark_on_type(sql_type: &DataType, notes: &Notes) {
+    use DataType::{Char, CharVarying, Character, CharacterVarying, Nvarchar, Varchar};
+    const REMARK: &str = "is treated as VARCHAR: the length limit is not enforced";
+    if let Varchar(Some(_))
+    | Nvarchar(Some(_))
+    | Char(Some(_))
+    | Character(Some(_))
+    | CharVarying(Some(_))
+    | CharacterVarying(Some(_)) = sql_type
+        && !notes.list().iter().any(|note| note.message.ends_with(REMARK))
+    {
+        notes.add(NoteKind::Widened, format!("{sql_type} {REMARK}"));
+    }
 }
 
 fn find_difference(expr: &Expr) -> Option<Difference> {

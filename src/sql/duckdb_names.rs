@@ -22,16 +22,17 @@ use crate::ast::build;
 use crate::ast::inspect::{args_of_call, positional, text_in};
 use crate::ast::visit::{alias_mut, walk_mut};
 use crate::binder::identifiers::{name_parts, view_key};
+use crate::desugar::derived_tables::parse_table_name;
 use crate::locations::has_file_extension;
 use crate::locations::sources::{READ_WITH_DUCKDB_NAMES, is_csv_reader, takes_locations};
 use crate::locations::view_location::only_table;
-use crate::parser::markers::{DUCKDB_DESCRIBE, DUCKDB_TABLE_INFO, NESTED_STATEMENT, TABLE_INFO};
+use crate::parser::markers::{DUCKDB_DESCRIBE, DUCKDB_TABLE_INFO, TABLE_INFO};
 use crate::parser::parse;
-use crate::statement::Statement;
 use crate::statement::alter::AlterOperation;
 use crate::statement::table_names::{
-    DEFAULT_SCHEMA, MAIN_SCHEMA, Replacement, as_location, replace_tables,
+    DEFAULT_SCHEMA, MAIN_SCHEMA, Replacement, as_location, replace_tables, visit_tables,
 };
+use crate::statement::{Statement, nested};
 
 /// The database in which DuckDB has its metadata, and so do we in DuckDB's form.
 pub const SYSTEM: &str = "system";
@@ -72,6 +73,27 @@ pub fn find_description(query: &Query) -> Option<(Description, &Query)> {
 
 /// `exists` tells whether a name is that of a table or a view.
 pub fn rewrite(statement: &mut Statement, exists: &dyn Fn(&ObjectName) -> bool) {
+    let innermost = statement.innermost_mut();
+    // The file is read by position.
+    if matches!(innermost, Statement::Change(it) if it.as_insert().is_some_and(|it| it.is_copy)) {
+        return;
+    }
+    rewrite_statement(innermost, exists);
+    visit_tables(statement, &mut |table, _| {
+        let Some(mut inner) = nested::to_statement(table).or_else(|| as_table_info(table)) else {
+            return;
+        };
+        rewrite_statement(&mut inner, exists);
+        if let Some(query) = nested::to_query(inner) {
+            *table = build::derived(query, alias_mut(table).and_then(Option::take));
+        }
+    });
+    replace_metadata_tables(statement, exists);
+    let _ = walk_mut(statement, &mut Names { exists, reader_depth: 0 });
+}
+
+/// Rewrites what depends on the kind of a statement.
+fn rewrite_statement(innermost: &mut Statement, exists: &dyn Fn(&ObjectName) -> bool) {
     let keep_new_name = |name: &mut ObjectName| {
         // In quotes, it would not refer to a table that has its name in another case.
         if !exists(name)
@@ -80,15 +102,12 @@ pub fn rewrite(statement: &mut Statement, exists: &dyn Fn(&ObjectName) -> bool) 
             keep_case(last);
         }
     };
-    let innermost = statement.innermost_mut();
     match innermost {
         Statement::AlterTable(alter) => alter.operations.iter_mut().for_each(|it| match it {
             AlterOperation::AddColumn { column, .. } => keep_case(&mut column.name),
             AlterOperation::RenameColumn { new, .. } => keep_case(new),
             _ => {}
         }),
-        // The file is read by position.
-        Statement::Change(it) if it.as_insert().is_some_and(|insert| insert.is_copy) => return,
         Statement::CreateTable(table) => {
             keep_new_name(&mut table.name);
             table.columns.iter_mut().for_each(|column| keep_case(&mut column.name));
@@ -107,6 +126,9 @@ pub fn rewrite(statement: &mut Statement, exists: &dyn Fn(&ObjectName) -> bool) 
         Statement::ShowTables => *innermost = parse_query(SHOW_TABLES).into(),
         _ => {}
     }
+}
+
+fn replace_metadata_tables(statement: &mut Statement, exists: &dyn Fn(&ObjectName) -> bool) {
     replace_tables(statement, &mut |table| {
         let key = view_key(table.name);
         if let Some(name) = key.strip_prefix("information_schema.") {
@@ -121,7 +143,17 @@ pub fn rewrite(statement: &mut Statement, exists: &dyn Fn(&ObjectName) -> bool) 
         let sql = format!("SELECT * REPLACE ({schema} AS schema_name) FROM {key}()");
         Some(Replacement::Query(parse_query(&sql).into()))
     });
-    let _ = walk_mut(statement, &mut Names { exists, reader_depth: 0 });
+}
+
+/// The DESCRIBE that `pragma_table_info('t')` stands for.
+fn as_table_info(table: &TableFactor) -> Option<Statement> {
+    let TableFactor::Table { name, args: Some(call), .. } = table else { return None };
+    let ("pragma_table_info", [only]) = (view_key(name).as_str(), &call.args[..]) else {
+        return None;
+    };
+    let described = parse_table_name(text_in(positional(only)?)?)?;
+    let alias = build::alias(Ident::new(TABLE_INFO));
+    Some(Statement::Describe(build::select_all(build::table(described, None, Some(alias))).into()))
 }
 
 /// The query for SHOW with these words, if they are ALL TABLES. It has DuckDB's form in any session.
@@ -274,20 +306,11 @@ fn name_item(item: &mut SelectItem) {
     }
 }
 
-fn rewrite_call(name: &mut ObjectName, args: &mut Vec<FunctionArg>) {
-    let function = view_key(name);
-    if is_csv_reader(&function) {
+fn rewrite_call(name: &ObjectName, args: &mut Vec<FunctionArg>) {
+    if is_csv_reader(&view_key(name)) {
         let (name, arg) = (Ident::new("duckdb_names"), FunctionArgExpr::Expr(build::boolean(true)));
         let option = FunctionArg::Named { name, arg, operator: FunctionArgOperator::RightArrow };
         // An option of the user comes later, and so takes precedence.
         args.insert(args.len().min(1), option);
-    } else if let ("pragma_table_info", [only]) = (function.as_str(), &args[..])
-        && let Some(table) = positional(only).and_then(text_in)
-    {
-        let table = crate::desugar::derived_tables::parse_table_name(table);
-        let Some(table) = table else { return };
-        let sql = format!("DESCRIBE FROM (FROM {table}) AS {DUCKDB_TABLE_INFO}");
-        (*name, *args) =
-            (build::object_name(NESTED_STATEMENT), vec![build::argument(build::text(sql))]);
     }
 }

@@ -5,22 +5,20 @@
 //! about is found there. Execution has no spans at all, so a failed cast is looked up by its target
 //! type among the casts of the statement.
 
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::DataType;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, CastKind, DataType as SqlType, Expr, Spanned,
+    BinaryOperator, CastKind, DataType as SqlType, Expr, ObjectName, Spanned,
 };
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
-use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
+use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place};
 use swath_common::sql_type::sql_type_name;
 use swath_common::units::quote_literal;
 
 use super::parser::dialect::SwathDialect;
-use super::statement::Statement;
 use crate::ast::inspect::text_in;
-use crate::ast::visit::visit_expressions;
+use crate::binder::identifiers::name_parts;
+use crate::types::type_names::plan_element;
 
 /// Adds its position in `text` to an error, if that can be determined. `index` is the number of the
 /// failed statement in the text.
@@ -75,6 +73,17 @@ pub fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
     error.without_place()
 }
 
+/// Points an error at the name of a call. Its message may name another spelling of the function.
+pub(crate) fn locate_call(error: Error, function: &ObjectName) -> Error {
+    match name_parts(function).pop() {
+        Some(name) if error.place().is_none() && error.code() != ErrorCode::UndefinedColumn => {
+            let Location { line, column } = name.span.start;
+            error.with_detail(Detail::WrittenName(name.value)).at(Place::Sql { line, column })
+        }
+        _ => error,
+    }
+}
+
 /// The name of an operation that is nearest to `start`, where it or its first operand begins or ends.
 fn find_operation<'t>(
     name: &str,
@@ -113,42 +122,42 @@ pub struct StatementCasts {
 struct StatementCast {
     /// The operand as SQL.
     value: String,
-    /// The target type, as errors name it.
-    to: String,
+    to: SqlType,
     start: Location,
 }
 
+impl StatementCast {
+    /// The target type, as errors name it. JSON and UUID are planned as VARCHAR.
+    fn target_name(&self) -> Option<String> {
+        match &self.to {
+            SqlType::JSON | SqlType::JSONB => Some("JSON".to_string()),
+            SqlType::Uuid => Some("UUID".to_string()),
+            other => Some(sql_type_name(&plan_element(other).ok()?)),
+        }
+    }
+}
+
 impl StatementCasts {
-    /// Collects the casts of a statement whose views are inlined. `text` is its SQL text.
-    pub fn collect(
-        statement: &Statement,
-        text: &Arc<str>,
-        parse_type: impl Fn(&str) -> Result<DataType>,
-    ) -> Self {
-        let mut casts = Vec::new();
-        let mut add = |expr: &Expr| {
-            if let Expr::Cast { kind, expr, data_type, .. } = expr
-                && matches!(kind, CastKind::Cast | CastKind::DoubleColon)
-                && let Ok(to) = parse_type(&data_type.to_string())
-            {
-                let (value, start) = (expr.to_string(), expr.span().start);
-                // JSON and UUID are planned as VARCHAR, but their errors use these names.
-                let to = match data_type {
-                    SqlType::JSON | SqlType::JSONB => "JSON".to_string(),
-                    SqlType::Uuid => "UUID".to_string(),
-                    _ => sql_type_name(&to),
-                };
-                casts.push(StatementCast { value, to, start });
-            }
-        };
-        let mut compared = Vec::new();
-        let _ = visit_expressions(statement, |expr| {
-            add(expr);
-            let strings = compared_operands(expr).into_iter().filter_map(text_in);
-            compared.extend(strings.map(|text| text.trim().to_string()));
-            ControlFlow::<()>::Continue(())
-        });
-        StatementCasts { text: Arc::clone(text), casts, compared }
+    /// Adds what one node of a statement casts.
+    pub(crate) fn add(&mut self, expr: &Expr) {
+        if let Expr::Cast {
+            kind: CastKind::Cast | CastKind::DoubleColon, expr, data_type, ..
+        } = expr
+        {
+            let start = expr.span().start;
+            self.casts.push(StatementCast {
+                value: expr.to_string(),
+                to: data_type.clone(),
+                start,
+            });
+        }
+        let strings = compared_operands(expr).into_iter().filter_map(text_in);
+        self.compared.extend(strings.map(|text| text.trim().to_string()));
+    }
+
+    /// The same casts, whose positions refer to this SQL text.
+    pub fn in_text(&self, text: &Arc<str>) -> Self {
+        StatementCasts { text: Arc::clone(text), ..self.clone() }
     }
 
     /// Adds the position of the failed cast to an error, unless several casts may have caused it.
@@ -161,7 +170,9 @@ impl StatementCasts {
         {
             return error;
         }
-        let is_to = |cast: &&StatementCast| error.has_detail(&Detail::CastTarget(cast.to.clone()));
+        let is_to = |cast: &&StatementCast| {
+            cast.target_name().is_some_and(|name| error.has_detail(&Detail::CastTarget(name)))
+        };
         let mut meant = self.casts.iter().filter(is_to);
         let Some(cast) = meant.next().filter(|first| meant.all(|cast| cast.value == first.value))
         else {

@@ -2,8 +2,7 @@
 //!
 //! ```text
 //! parser -> unsupported (reject clauses that would be ignored) -> macros
-//!        -> locations (locations become tables) -> desugar (shorthand syntax)
-//!        -> binder (names and types) -> optimizer
+//!        -> locations (views, parameters and locations) -> survey -> binder -> optimizer
 //! ```
 
 #![forbid(unsafe_code)]
@@ -11,6 +10,7 @@
 
 pub mod ast;
 pub mod binder;
+mod built_in;
 pub mod complexity_limits;
 pub mod desugar;
 pub mod differences;
@@ -23,6 +23,6 @@ pub mod params;
 pub mod parser;
 pub mod postgres_names;
 pub mod statement;
+pub mod survey;
 pub mod types;
 pub mod unsupported;
-pub mod written_operations;

@@ -155,7 +155,7 @@ fn a_statement_lists_its_parameters_and_tables() {
         ("INSERT INTO t FROM u", "", "u"),
         ("DESCRIBE t", "", "t"),
         ("FROM (SUMMARIZE t)", "", "t"),
-        ("SELECT $a FROM (DESCRIBE SELECT $c FROM $b) LIMIT $d", "a b c d", ""),
+        ("SELECT $a FROM (DESCRIBE SELECT $c FROM $b) LIMIT $d", "b a c d", ""),
         ("PREPARE p AS SELECT $1", "", ""),
     ] {
         let statement = parse(&session, sql);

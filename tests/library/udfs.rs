@@ -124,10 +124,29 @@ fn names_are_listed_replaced_and_reserved() {
     assert!(session.function_signatures().contains(&signature));
     session.register_function("total_len", |a: i64| a + 1).expect("replaces");
     assert_eq!(rows(&session.query("SELECT total_len(1)").expect("runs")), [["2"]]);
-    for name in ["SUM", "mod", "read_csv", "range"] {
+    for name in ["SUBSTRING", "cast", "swath_by_type"] {
         let error = session.register_function(name, |a: i64| a).expect_err(name);
         assert_eq!(error.code(), ErrorCode::DuplicateObject);
     }
+}
+
+#[test]
+fn a_function_hides_the_built_in_one_of_its_name_and_changes_no_other() {
+    let session = session();
+    let run = |sql: &str| rows(&session.query(sql).expect(sql)).concat();
+    let built_in = "SELECT year(DATE '2024-03-15'), 2 ^ 3, [7, 8][2], avg(n) FROM range(3) t(n)";
+    let expected = run(built_in);
+    for name in ["abs", "array_element", "date_part", "isodow", "power", "SUM"] {
+        session.register_function(name, |n: i64| n + 100).expect(name);
+        assert_eq!(run(&format!("SELECT {name}(n) FROM range(2) t(n)")), ["100", "101"], "{name}");
+        assert_eq!(run(built_in), expected, "{name}");
+        session.deregister_function(name).expect(name);
+    }
+    assert_eq!(run("SELECT abs(-1), sum(2)"), ["1", "2"]);
+
+    let add = |total: &mut i64, n: i64| *total += n;
+    session.register_aggregate("max", || 0_i64, add, add, |total| *total).expect("registers");
+    assert_eq!(run("SELECT max(n), arg_max(n, n) FROM range(5) t(n)"), ["10", "4"]);
 }
 
 #[test]

@@ -29,9 +29,16 @@ fn no_macro_changes_a_built_in_function() {
     let mut examples = Vec::from_iter(function_examples(&session).into_iter().map(|it| it.1));
     examples.extend(SYNTAX_THAT_CALLS_FUNCTIONS.map(|it| format!("SELECT {it}")));
     let mut names = BTreeSet::from_iter(session.function_signatures().into_iter().map(|it| it.0));
-    for definition in swath_functions::registry::macro_definitions() {
-        let words = definition.split('(').filter_map(|text| text.rsplit(is_outside_name).next());
-        names.extend(words.filter(|word| !word.is_empty()).map(str::to_lowercase));
+    // The internal functions have no signatures, but their names are strings in the definitions.
+    let definitions = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/built_in"));
+    for file in definitions.expect("a directory") {
+        let code = std::fs::read_to_string(file.expect("an entry").path()).expect("a source file");
+        let strings = code.split('"').skip(1).step_by(2);
+        names.extend(
+            strings
+                .filter(|it| it.starts_with("swath_") && !it.contains(is_outside_name))
+                .map(str::to_string),
+        );
     }
     let run = |sql: String| session.query(&sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
     let define = |name: &String| {

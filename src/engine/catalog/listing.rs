@@ -48,8 +48,7 @@ impl SessionCatalog {
 }
 
 pub(crate) fn is_built_in(name: &str) -> bool {
-    (registry::is_built_in(name) || TABLE_FUNCTIONS.contains(&name) || takes_locations(name))
-        && !registry::has_property(name, registry::Property::Replaceable)
+    registry::is_built_in(name) || TABLE_FUNCTIONS.contains(&name) || takes_locations(name)
 }
 
 /// Adds to an error about an unknown table or function the name or the syntax that was probably

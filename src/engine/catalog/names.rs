@@ -21,7 +21,6 @@ use swath_sql::statement::table_names::{
 use swath_sql::statement::{ObjectKind, Statement as SqlStatement};
 use swath_storage::catalog::Kind;
 
-use super::listing::is_built_in;
 use super::session_catalog::SessionCatalog;
 use super::temporary_tables::HIDING_SCHEMA;
 
@@ -50,6 +49,16 @@ impl RelationName {
 
     pub(crate) fn key(&self) -> String {
         relation_key(&self.reference())
+    }
+}
+
+/// Schemas that may qualify the columns of a table although its resolved name lacks them, each
+/// with that table.
+pub(crate) struct SchemaAliases(Vec<(String, String)>);
+
+impl SchemaAliases {
+    pub(crate) fn remove_from(self, statement: &mut SqlStatement) {
+        self.0.iter().for_each(|(schema, table)| unqualify_columns(statement, schema, table));
     }
 }
 
@@ -107,32 +116,50 @@ impl SessionCatalog {
                 self.separate_temporary_table(table)?;
             }
         }
-        self.resolve_references(statement)?;
+        // A query has no target, and the planner resolves the names that it reads.
+        if !matches!(statement, SqlStatement::Query(_)) {
+            self.resolve_references(statement)?;
+        }
         match statement {
             SqlStatement::Rename(rename) => self.resolve_rename(rename),
             _ => Ok(()),
         }
     }
 
-    /// Resolves the names of existing tables, such as those that macros have added.
+    /// Resolves the names of existing tables.
     pub(crate) fn resolve_references(&self, statement: &mut SqlStatement) -> Result<()> {
-        let (mut checked, mut aliases) = (Ok(()), Vec::new());
+        let mut aliases = self.list_schema_aliases();
+        let mut checked = Ok(());
         statement.change_references(&mut |name, has_cte| {
-            if let [qualifier @ .., table] = &name_parts(name)[..]
-                && self.is_temporary_schema(qualifier)
-            {
-                aliases.push((qualifier[0].value.clone(), table.value.clone()));
-            }
-            self.resolve_reference(name, has_cte);
             if checked.is_ok() {
-                checked = self.check_stored_key(name);
+                checked = self.resolve_read_name(name, has_cte, &mut aliases);
             }
         });
-        for table in self.hiding_table_names() {
-            aliases.extend([DEFAULT_SCHEMA, MAIN_SCHEMA].map(|it| (it.to_string(), table.clone())));
-        }
-        aliases.iter().for_each(|(schema, table)| unqualify_columns(statement, schema, table));
+        aliases.remove_from(statement);
         checked
+    }
+
+    /// Resolves one of them, and adds the schema that it loses to `aliases`.
+    pub(crate) fn resolve_read_name(
+        &self,
+        name: &mut ObjectName,
+        has_cte: bool,
+        aliases: &mut SchemaAliases,
+    ) -> Result<()> {
+        if let [qualifier @ .., table] = &name_parts(name)[..]
+            && self.is_temporary_schema(qualifier)
+        {
+            aliases.0.push((qualifier[0].value.clone(), table.value.clone()));
+        }
+        self.resolve_reference(name, has_cte);
+        self.check_stored_key(name)
+    }
+
+    /// Those of the temporary tables that hide a stored one.
+    pub(crate) fn list_schema_aliases(&self) -> SchemaAliases {
+        let with_schemas =
+            |table: String| [DEFAULT_SCHEMA, MAIN_SCHEMA].map(|it| (it.to_string(), table.clone()));
+        SchemaAliases(self.hiding_table_names().into_iter().flat_map(with_schemas).collect())
     }
 
     /// Resolves the names in a view by its own search path, so that the session's has no effect.
@@ -160,7 +187,7 @@ impl SessionCatalog {
         let mut macros = self.macros();
         for prefix in path.iter().map(|schema| schema.to_lowercase() + ".") {
             for ((name, count), defined) in macros.clone() {
-                if let Some(name) = name.strip_prefix(&prefix).filter(|it| !is_built_in(it)) {
+                if let Some(name) = name.strip_prefix(&prefix) {
                     macros.entry((name.to_string(), count)).or_insert(defined);
                 }
             }

@@ -14,9 +14,9 @@ use swath_plan::inspect::{any_expr, any_node};
 use swath_sql::ast::{Expr as SqlExpr, build};
 use swath_sql::binder::{self, Binding, BoundPlan, BoundStatement, Environment};
 use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::survey::Surveyed;
 use swath_sql::{complexity_limits, desugar, unsupported};
 
-use super::logical::desugar_statement;
 use super::resolve::Resolver;
 
 impl Resolver<'_> {
@@ -27,10 +27,13 @@ impl Resolver<'_> {
         state: &SessionState,
     ) -> Result<SqlExpr> {
         let mut statement = SqlStatement::from(build::select_value(syntax.clone()));
-        self.bind_session_functions(&mut statement)?;
+        if !self.bind(&mut statement)?.is_empty() {
+            return Err(not_constant());
+        }
+        let mut statement = Surveyed::new(statement);
         complexity_limits::check_copies(&statement, self.runtime.settings().planning_limit)?;
         let state = &self.bounds.unwrap_or(&self.runtime.bounds()).apply(state.clone());
-        desugar_statement(&mut statement, false, state)?;
+        desugar::rewrite_whole(&mut statement)?;
         let (tables, virtual_columns) = (HashMap::new(), HashMap::new());
         let environment = Environment {
             state,

@@ -42,6 +42,14 @@ use crate::catalog::names::{
 
 const REPLACED: [&str; 3] = ["columns", "tables", "views"];
 
+/// Whether a table or a table function may be one that describes the catalog.
+pub(super) fn may_be_metadata(name: &TableReference) -> bool {
+    let table = name.table().to_lowercase();
+    table.starts_with("duckdb_")
+        || table.starts_with("pg_")
+        || name.schema().is_some_and(|schema| schema.eq_ignore_ascii_case(INFORMATION_SCHEMA))
+}
+
 pub(super) async fn bind_information_schema(
     planner: &mut Planner<'_>,
     statement: &mut SqlStatement,

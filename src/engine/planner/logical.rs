@@ -15,14 +15,14 @@ use swath_dataset::columns::logical_types::has_declared_logical_types;
 use swath_optimizer::field_text::{self, TextScans};
 use swath_plan::field_text::{ValueSource, text_name};
 use swath_sql::binder::change::ChangedTable;
-use swath_sql::binder::identifiers::{self, is_same_name};
+use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::binder::inferred_types::InferredColumns;
 use swath_sql::binder::{self, Binding, BoundPlan, BoundStatement, Environment, FoundTable};
 use swath_sql::locations::fields::find_fields;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::types::logical::LogicalTypes;
-use swath_sql::types::type_names;
-use swath_sql::{desugar, unsupported};
+use swath_sql::survey::Surveyed;
+use swath_sql::unsupported;
 
 use super::Planner;
 use super::assignment::AssignedQuery;
@@ -34,14 +34,14 @@ use crate::catalog::session_catalog::SessionCatalog;
 impl Planner<'_> {
     /// The logical plan of a statement whose tables are open, checked for what swath does not
     /// support.
-    pub(crate) async fn logical(&self, statement: &SqlStatement) -> Planning<LogicalPlan> {
+    pub(crate) async fn logical(&self, statement: &Surveyed) -> Planning<LogicalPlan> {
         Ok(self.logical_with_types(statement).await?.0)
     }
 
     /// Also returns the logical types of the result or of the new table.
     pub(crate) async fn logical_with_types(
         &self,
-        statement: &SqlStatement,
+        statement: &Surveyed,
     ) -> Planning<(LogicalPlan, LogicalTypes)> {
         let bound = self.bind_plan(statement).await?;
         self.review(bound, &[])
@@ -99,7 +99,7 @@ impl Planner<'_> {
     }
 
     /// Runs the binder, and the queries whose values it needs.
-    pub(crate) async fn bind_plan(&self, statement: &SqlStatement) -> Planning<BoundPlan> {
+    pub(crate) async fn bind_plan(&self, statement: &Surveyed) -> Planning<BoundPlan> {
         let BoundStatement::Plan(bound) = self.bind_against(statement, None).await? else {
             return Err(Error::internal("expected a query").into());
         };
@@ -110,21 +110,21 @@ impl Planner<'_> {
     /// The same for any statement. A change needs its table.
     pub(super) async fn bind_against(
         &self,
-        statement: &SqlStatement,
+        statement: &Surveyed,
         target: Option<ChangedTable<'_>>,
     ) -> Planning<BoundStatement> {
         let borrowed = self.executor.borrow_state();
         let (state, virtual_columns) = (&*borrowed, &self.inputs.virtual_columns);
-        if let SqlStatement::Delegated(delegated) = statement {
+        if let SqlStatement::Delegated(delegated) = &**statement {
             let plan = state.statement_to_plan(delegated.to_datafusion()).await?;
             return Ok(BoundStatement::Plan(BoundPlan { plan, logical_types: Vec::new() }));
         }
         let inferred = self.inputs.inferred.as_deref().map(|inputs| inputs as &dyn InferredColumns);
         let (mut tables, mut values) = (HashMap::new(), Vec::new());
-        for name in identifiers::table_references(statement) {
-            let found = find_table(state, &name).await.transpose();
+        for name in &statement.survey().tables {
+            let found = find_table(state, name).await.transpose();
             tables.extend(found.map(|found| {
-                (name, found.and_then(|table| with_logical_types(self.catalog, table)))
+                (name.clone(), found.and_then(|table| with_logical_types(self.catalog, table)))
             }));
         }
         loop {
@@ -217,16 +217,4 @@ pub(crate) fn is_query(plan: &LogicalPlan) -> bool {
             | LogicalPlan::Statement(_)
             | LogicalPlan::Copy(_)
     )
-}
-
-pub(super) fn desugar_statement(
-    parsed: &mut SqlStatement,
-    is_described: bool,
-    state: &SessionState,
-) -> Result<()> {
-    if is_described || matches!(parsed, SqlStatement::Describe(_)) {
-        desugar::name_described(parsed);
-    }
-    type_names::bind_time_zone(parsed, state);
-    desugar::rewrite(parsed, state)
 }

@@ -74,8 +74,6 @@ pub(super) async fn bind_metadata_functions(
 async fn call(planner: &Planner<'_>, function: &str) -> Result<Option<Columns>> {
     let (catalog, relations) = (planner.catalog, describe_relations(planner, function));
     Ok(Some(match function {
-        // A function that the program has registered takes precedence.
-        _ if catalog.context().table_function(function).is_ok() => return Ok(None),
         COLUMNS => list_columns(&relations.await),
         "duckdb_attached_tables" => list_attached_tables(&planner.executor.runtime),
         "duckdb_constraints" => list_constraints(planner).await?,

@@ -1,9 +1,8 @@
 //! The planning pipeline that all statement handlers share.
 //!
 //! ```text
-//! resolve   macros, parameters, views; locations become tables
+//! resolve   macros, parameters, views; locations become tables; the survey
 //! open      datasets are listed and inspected
-//! desugar   shorthand syntax is rewritten
 //! logical   the binder; then `lineage` finds how columns are used, and `column_use` acts on that
 //! physical  the optimizer, `dynamic_pruning` and the physical planner
 //! ```
@@ -58,16 +57,17 @@ use swath_common::error::{Error, Result};
 use swath_common::logical_type::LogicalTypes;
 use swath_optimizer::logical::tie_break::Ties;
 use swath_sql::ast::{ObjectName, build};
+use swath_sql::desugar;
 use swath_sql::locations::scan_hints::find_scan_hints;
 use swath_sql::params::Params;
 use swath_sql::parser::written_headers;
 use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::survey::Surveyed;
 
 use self::bad_files::BadFiles;
 use self::bound_inputs::BoundInputs;
 use self::column_use::{Inputs, TypeOverrides};
 use self::destination::Destination;
-use self::logical::desugar_statement;
 use self::materialized_view::MaterializedViews;
 use self::nested::{Inherited, StartNested};
 use self::open::Registered;
@@ -85,10 +85,10 @@ pub(super) struct Request<'a> {
     pub(super) params: &'a Params,
 }
 
-/// A desugared statement whose datasets are open. They stay registered as tables until it is
+/// A resolved statement whose datasets are open. They stay registered as tables until it is
 /// dropped.
 pub(super) struct Bound<'a> {
-    pub(super) statement: SqlStatement,
+    pub(super) statement: Surveyed,
     /// The column names as the user wrote them, if the statement is a query.
     pub(super) headers: Option<Vec<Option<String>>>,
     pub(super) tables: Registered<'a>,
@@ -247,25 +247,25 @@ impl<'a> Planner<'a> {
             runtime: &self.executor.runtime,
             opener: self.opener,
             bounds: Some(&self.executor.bounds),
+            checks_operations: self.checks_operations,
         }
     }
 
-    /// Resolves a statement, opens its datasets and desugars it.
+    /// Resolves a statement and opens its datasets.
     async fn open_inputs(
         &mut self,
-        mut statement: SqlStatement,
+        statement: SqlStatement,
         request: Request<'_>,
     ) -> Result<Bound<'a>> {
         // Taken first, because every later step changes how expressions print.
         let headers = statement.as_query().and_then(written_headers);
-        self.resolve(&mut statement, request).await?;
+        let mut statement = self.resolve(statement, request).await?;
         let hints = find_scan_hints(&statement, &request.statement.parsed);
-        let tables = self.open(&mut statement, hints, request).await?;
+        let tables = self.open(&mut statement, hints).await?;
         let is_summary = request.statement.is_summary();
         self.inputs.virtual_columns.extend(tables.virtual_columns());
-        self.inputs.inferred = Inputs::new(&statement, is_summary, &tables, self);
-        let state = self.catalog.context().state_ref();
-        desugar_statement(&mut statement, is_summary, &state.read())?;
+        self.inputs.inferred = Inputs::new(statement.survey(), is_summary, &tables, self);
+        desugar::rewrite_whole(&mut statement)?;
         Ok(Bound { statement, headers, tables })
     }
 

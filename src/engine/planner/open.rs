@@ -17,20 +17,17 @@ use swath_dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_byte
 use swath_dataset::table_functions::parquet_chunks;
 use swath_formats::InputFormat;
 use swath_formats::csv::reject::OnError;
-use swath_sql::ast::inspect::text_in;
-use swath_sql::ast::visit::has;
 use swath_sql::binder::{VirtualColumns, identifiers};
-use swath_sql::locations::compared::find_comparisons;
-use swath_sql::locations::relative::{BaseDirectory, anchor_locations};
-use swath_sql::locations::scan_hints::NamedJoinKeys;
 use swath_sql::locations::sources::{Purpose, Source};
 use swath_sql::params::Params;
 use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::survey::{Survey, Surveyed};
 
+use super::Planner;
 use super::compared_sources::align;
 use super::materialized_view::{MaterializedViews, Rows};
 use super::opener::SourceUse;
-use super::{Planner, Request};
+use super::statement::Statement;
 use crate::catalog::names::relation_key;
 use crate::catalog::session_catalog::SessionCatalog;
 use crate::runtime::allocations::spawn_blocking;
@@ -105,43 +102,40 @@ impl<'a> Planner<'a> {
     /// Opens the statement's sources.
     pub(super) async fn open(
         &self,
-        statement: &mut SqlStatement,
+        statement: &mut Surveyed,
         scan_hints: ScanHints,
-        request: Request<'_>,
     ) -> Result<Registered<'a>> {
-        self.record_reads(statement);
-        let join_keys = NamedJoinKeys::find(statement);
-        let comparisons = find_comparisons(statement);
+        let survey = statement.survey();
+        self.record_reads(survey);
+        let comparisons = survey.comparisons.clone();
         // A sample of the files is not enough for stdin, which may prevent a restart, or for a
         // NATURAL join or a diff, which depend on all columns.
-        if reads_stdin(&self.inputs.sources)
-            || join_keys.has_natural_join
-            || !comparisons.is_empty()
-        {
+        if reads_stdin(&self.inputs.sources) || survey.has_natural_join || !comparisons.is_empty() {
             self.executor.files.select_all();
         }
         if reads_pipe(&self.inputs.sources) {
             self.executor.files.forbid_provisional_layouts();
         }
         // A column takes the case of an earlier column of the same name.
-        let columns = session_columns(self.catalog, statement).await.into_iter();
+        let columns = session_columns(self.catalog, survey).await.into_iter();
         let spelling: HashMap<String, String> =
             columns.map(|column| (column.to_lowercase(), column)).collect();
-        let mut mentioned = identifiers::mentioned(statement);
-        mentioned.extend(join_keys.using_columns);
+        let mut mentioned = survey.mentioned.clone();
+        mentioned.extend(survey.using_columns.iter().cloned());
         if self.destination.as_load().is_some() {
             // A column that the new files lack exists if the statement names it in any way.
-            mentioned.extend(identifiers::mentioned_parts(statement));
+            mentioned.extend(survey.mentioned_parts());
             let in_wildcards = identifiers::mentioned_in_wildcards(statement).into_iter();
             mentioned.extend(in_wildcards.filter(|it| it != FILENAME && it != FILE_ROW_NUMBER));
         }
         let mut sources = self.inputs.sources.clone();
         let checkpoint = self.executor.notes.checkpoint();
         loop {
-            let tables = self
-                .open_sources(&sources, &mentioned, spelling.clone(), scan_hints, request)
-                .await?;
-            if !comparisons.iter().any(|it| align(it, &mut sources, &tables, statement)) {
+            let tables =
+                self.open_sources(&sources, &mentioned, spelling.clone(), scan_hints).await?;
+            let mut needs_reopening =
+                |it| statement.change(|statement| align(it, &mut sources, &tables, statement));
+            if !comparisons.iter().any(&mut needs_reopening) {
                 return Registered::new(self.catalog.context(), tables);
             }
             self.executor.notes.restore(&checkpoint);
@@ -154,7 +148,6 @@ impl<'a> Planner<'a> {
         mentioned: &HashSet<String>,
         mut spelling: HashMap<String, String>,
         scan_hints: ScanHints,
-        request: Request<'_>,
     ) -> Result<Vec<OpenTable>> {
         let no_hints = ScanHints::default();
         let mut tables = Vec::with_capacity(sources.len());
@@ -171,7 +164,7 @@ impl<'a> Planner<'a> {
                 source.options.string_fields.extend(strings.map(|it| it.name().to_lowercase()));
             }
             let table = match source.purpose {
-                Purpose::Answer => self.open_nested_statement(&source, request).await?,
+                Purpose::Answer => self.open_nested_statement(&source).await?,
                 Purpose::MaterializedView => self.open_view(&source, &spelling).await?,
                 Purpose::Postgres => self.open_postgres(&source).await?,
                 Purpose::Loads => {
@@ -195,9 +188,9 @@ impl<'a> Planner<'a> {
     }
 
     /// Tells the check for lost updates what a statement reads, whose views have been inlined.
-    fn record_reads(&self, statement: &SqlStatement) {
+    fn record_reads(&self, survey: &Survey) {
         let Some(check) = &self.inherited.update_check else { return };
-        for key in identifiers::table_references(statement).iter().map(relation_key) {
+        for key in survey.tables.iter().map(relation_key) {
             if self.catalog.relation_kind(&key).is_some() {
                 check.record_read(TableId::Key(key));
             }
@@ -247,27 +240,11 @@ impl<'a> Planner<'a> {
     }
 
     /// The result of a statement in FROM, such as `FROM (DESCRIBE t)`.
-    async fn open_nested_statement(
-        &self,
-        source: &Source,
-        request: Request<'_>,
-    ) -> Result<OpenTable> {
-        let sql = &source.locations[0];
-        let statement = self.runner.parse(sql)?.pop();
-        let mut statement =
-            statement.ok_or_else(|| Error::sql(format!("expected a statement, got {sql}")))?;
-        if let Some(path) = source.locations.get(1) {
-            let base = BaseDirectory { path: path.into(), is_explicit: true };
-            self.resolver().expand(&mut statement.parsed, &self.executor.notes)?;
-            anchor_locations(&mut statement.parsed, &base, &|name| self.catalog.is_relation(name));
-        }
-        // The parameters of a statement do not reach into the views that it reads.
-        let is_written = has(&request.statement.parsed, |part| text_in(part) == Some(sql.as_str()));
-        let params = if is_written { request.params } else { &Params::new() };
-        if is_written {
-            self.resolver().apply_name_setting(&mut statement.parsed);
-        }
-        let result = self.run_nested(statement, params).await?;
+    async fn open_nested_statement(&self, source: &Source) -> Result<OpenTable> {
+        let parsed = source.statement.as_deref().cloned();
+        let parsed: SqlStatement = parsed.ok_or_else(|| Error::internal("expected a statement"))?;
+        // Its parameters have their values already.
+        let result = self.run_nested(Statement::new(parsed, "".into()), &Params::new()).await?;
         let provider =
             MemTable::try_new(Arc::clone(result.schema()), vec![result.batches().to_vec()])?;
         Ok(OpenTable {
@@ -331,9 +308,9 @@ impl<'a> Planner<'a> {
 }
 
 /// The columns of the session's tables that a statement names.
-async fn session_columns(catalog: &SessionCatalog, parsed: &SqlStatement) -> Vec<String> {
+async fn session_columns(catalog: &SessionCatalog, survey: &Survey) -> Vec<String> {
     let mut columns = Vec::new();
-    for name in identifiers::table_references(parsed).into_iter().collect::<BTreeSet<_>>() {
+    for name in BTreeSet::from_iter(survey.tables.iter().cloned()) {
         if let Ok(table) = catalog.context().table_provider(name).await {
             columns.extend(names_of(table.as_ref()));
         }

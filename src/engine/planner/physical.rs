@@ -19,7 +19,7 @@ use swath_optimizer::logical::{constant_rows, decode_dictionaries, tie_break};
 use swath_optimizer::passes::{CacheUse, Passes, with_partitions};
 use swath_optimizer::physical::row_order::{self, Scope};
 use swath_optimizer::{PlanTarget, trace};
-use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::survey::Surveyed;
 
 use super::dynamic_pruning::{Pruner, SharedPlans, reads_partitions};
 use super::materialized_view::MaterializedViews;
@@ -34,7 +34,7 @@ const DEFERRED_FOOTERS_MIN: usize = 1000;
 
 impl Planner<'_> {
     /// Plans a desugared query over the open tables.
-    pub(crate) async fn plan_query(&self, query: &SqlStatement) -> Planning<Planned> {
+    pub(crate) async fn plan_query(&self, query: &Surveyed) -> Planning<Planned> {
         let logical = tie_break::break_ties(self.logical(query).await?, self.ties)?;
         Ok(Planned::from_plan(self.runnable(&logical, false).await?, None))
     }

@@ -10,9 +10,7 @@ use swath_common::error::{Error, ErrorKind, Result};
 use swath_common::notes::Notes;
 use swath_optimizer::trace;
 use swath_sql::params::Params;
-use swath_sql::parser::with_stack;
 use swath_sql::statement::Statement as SqlStatement;
-use swath_sql::written_operations;
 
 use super::column_use::{TypeChange, TypeOverrides};
 use super::destination::Destination;
@@ -99,15 +97,8 @@ impl Planner<'_> {
     ) -> Option<Error> {
         let mut planner = Planner { checks_operations: true, ..self.clone() };
         planner.executor.notes = Notes::default();
-        let mut marked = statement.clone();
-        with_stack(|| written_operations::mark(&mut marked));
-        let found = planner.plan_until_complete(&marked, request, make_plan).await.err();
-        if let Some(error) = found.filter(|error| error.written_name().is_some()) {
-            return Some(error);
-        }
-        // The operation is in a view, or in syntax that cannot have markers.
         let found = planner.plan_until_complete(statement, request, make_plan).await.err();
-        found.filter(|error| error.rejecting_operation().is_some())
+        found.filter(|it| it.written_name().is_some() || it.rejecting_operation().is_some())
     }
 
     async fn plan_until_complete<T>(

@@ -18,9 +18,8 @@ use swath_plan::builders::columns_of;
 use swath_plan::field_text::{Reach, ValueSource, call_parts, list_ordered_values, trace};
 use swath_plan::inspect::any_node;
 use swath_postgres::{PostgresTable, Use};
-use swath_sql::locations::compared::find_comparisons;
 use swath_sql::locations::sources::Purpose;
-use swath_sql::statement::Statement;
+use swath_sql::survey::Survey;
 
 use super::{Destination, Planner};
 
@@ -31,10 +30,10 @@ type Operand<'a> = (&'a Expr, &'a [&'a LogicalPlan]);
 type RemoteColumn = (Arc<dyn TableProvider>, usize);
 
 /// SUMMARIZE and `diff` compare every column, and the user could not cast one in them.
-pub(super) fn applies_to(planner: &Planner<'_>, statement: &Statement) -> bool {
+pub(super) fn applies_to(planner: &Planner<'_>, survey: &Survey) -> bool {
     planner.inputs.sources.iter().any(|source| source.purpose == Purpose::Postgres)
         && !matches!(planner.destination, Destination::Summary)
-        && find_comparisons(statement).is_empty()
+        && survey.comparisons.is_empty()
 }
 
 /// Fails if the plan compares text where the server would compare values by other rules.

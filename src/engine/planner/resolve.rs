@@ -1,7 +1,7 @@
 //! Name resolution: expands macros, binds parameters, inlines views and turns locations into
 //! tables.
 
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
@@ -10,10 +10,10 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::{NoteKind, Notes};
 use swath_dataset::listing;
 use swath_functions::bounds::Bounds;
+use swath_functions::renamed;
 use swath_sql::ast::{Expr as SqlExpr, ObjectName, Query, build};
 use swath_sql::binder::identifiers::{name_parts, normalize};
 use swath_sql::desugar::derived_tables::expand_table_names;
-use swath_sql::error_span::StatementCasts;
 use swath_sql::locations::relative::{anchor_locations, is_relative};
 use swath_sql::locations::sources;
 use swath_sql::locations::sources::Source;
@@ -21,12 +21,13 @@ use swath_sql::macros::{self, Macros};
 use swath_sql::params::{self, Params};
 use swath_sql::parser::with_stack;
 use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::survey::Surveyed;
 use swath_sql::types::logical::LogicalType;
 use swath_sql::types::type_names;
 use swath_sql::{complexity_limits, desugar, duckdb_names};
 
 use super::destination::Destination;
-use super::information_schema::bind_information_schema;
+use super::information_schema::{bind_information_schema, may_be_metadata};
 use super::opener::DatasetOpener;
 use super::statement::{Mode, Statement};
 use super::{Planner, Request};
@@ -42,6 +43,28 @@ pub(crate) struct Resolver<'a> {
     pub(crate) opener: &'a DatasetOpener,
     /// Those of the running statement, if there is one.
     pub(crate) bounds: Option<&'a Bounds>,
+    /// Whether the statement is resolved for a binder that checks each operation.
+    pub(crate) checks_operations: bool,
+}
+
+/// How a statement reads its parameters and views.
+#[derive(Clone, Copy)]
+struct Reading<'a> {
+    params: &'a Params,
+    /// Whether a parameter without a value stays in the statement.
+    keeps_placeholders: bool,
+    /// Whether a materialized view stands for its stored rows instead of its query.
+    reads_materialized: bool,
+    prepare_view: &'a dyn Fn(View) -> View,
+}
+
+impl Reading<'_> {
+    const PLAIN: Reading<'static> = Reading {
+        params: &Params::new(),
+        keeps_placeholders: false,
+        reads_materialized: false,
+        prepare_view: &std::convert::identity,
+    };
 }
 
 impl Resolver<'_> {
@@ -64,7 +87,13 @@ impl Resolver<'_> {
         let mut macros = view.macros.clone();
         macros.extend(self.catalog.macros_in(&view.search_path));
         desugar::name_described(&mut statement);
-        let called = self.expand_macros(&mut statement, &macros)?;
+        // The positions in a view are not those of the statement.
+        let called = Resolver { checks_operations: false, ..*self }.expand_macros(
+            &mut statement,
+            &macros,
+            &Params::new(),
+            &Notes::default(),
+        )?;
         if let Some(base) = &view.base {
             anchor_locations(&mut statement, base, &|name| self.catalog.is_relation(name));
         }
@@ -77,15 +106,14 @@ impl Resolver<'_> {
     }
 
     /// Expands the macros of a statement.
-    pub(crate) fn expand(&self, statement: &mut SqlStatement, notes: &Notes) -> Result<()> {
-        if let Some(limited) = type_names::find_length_limited_type(statement) {
-            let message =
-                format!("{limited} is treated as VARCHAR: the length limit is not enforced");
-            notes.add(NoteKind::Widened, message);
-        }
-        swath_sql::differences::remark_on_syntax(statement, notes);
+    pub(crate) fn expand(
+        &self,
+        statement: &mut SqlStatement,
+        params: &Params,
+        notes: &Notes,
+    ) -> Result<()> {
         let macros = self.catalog.macros_in(&self.catalog.search_path());
-        self.expand_macros(statement, &macros).map(drop)
+        self.expand_macros(statement, &macros, params, notes).map(drop)
     }
 
     /// Applies `swath.duckdb_names` to a statement as the user wrote it.
@@ -110,20 +138,18 @@ impl Resolver<'_> {
     ) -> Result<(SqlStatement, Vec<Source>)> {
         let mut parsed = statement.parsed.clone();
         self.bind_locations(&mut parsed, params)?;
-        self.bind_params(&mut parsed, params, false)?;
-        self.expand(&mut parsed, &Notes::default())?;
-        self.catalog.resolve_references(&mut parsed)?;
-        let sources = self.bind(&mut parsed)?;
+        self.expand(&mut parsed, params, &Notes::default())?;
+        let sources = self.bind_tables(&mut parsed, Reading { params, ..Reading::PLAIN })?;
         Ok((parsed, sources))
     }
 
-    fn expand_macros(&self, parsed: &mut SqlStatement, macros: &Macros) -> Result<Macros> {
-        // Columns are named after their expressions before macros and desugaring change those.
-        desugar::name_parts(parsed);
-        // The body of a macro is expanded when the macro is called.
-        if parsed.is_template() {
-            return Ok(Macros::new());
-        }
+    fn expand_macros(
+        &self,
+        parsed: &mut SqlStatement,
+        macros: &Macros,
+        params: &Params,
+        notes: &Notes,
+    ) -> Result<Macros> {
         // A copy of the state has a copy of every function's name, so most statements avoid one.
         let (context, copy) = (self.catalog.context(), OnceCell::new());
         let state = context.state_ref();
@@ -134,29 +160,34 @@ impl Resolver<'_> {
         };
         let evaluate =
             |value: &SqlExpr| self.evaluate_constant(value, copy.get_or_init(|| context.state()));
-        let is_registered = |name: &str| {
-            is_aggregate(name) || {
+        let find_renamed = |name: &str| {
+            let own = self.catalog.has_udfs().then(|| format!("{}{name}", renamed::PREFIX))?;
+            let is_registered = is_aggregate(&own) || {
                 let state = state.read();
-                state.scalar_functions().contains_key(name)
-                    || state.table_functions().contains_key(name)
-            }
+                state.scalar_functions().contains_key(&own)
+                    || state.table_functions().contains_key(&own)
+            };
+            is_registered.then_some(own)
         };
-        let order = self.runtime.settings().default_order;
-        macros::expand(parsed, macros, order, &is_aggregate, &is_registered, &evaluate)
+        let context = macros::Context {
+            macros,
+            order: self.runtime.settings().default_order,
+            is_aggregate: &is_aggregate,
+            find_renamed: &find_renamed,
+            evaluate: &evaluate,
+            params,
+            notes,
+            keeps_calls: self.checks_operations,
+        };
+        macros::expand(parsed, context)
     }
 
-    /// Replaces parameters by their values. One that has none may name a variable.
-    pub(crate) fn bind_params(
-        &self,
-        parsed: &mut SqlStatement,
-        params: &Params,
-        keeps_placeholders: bool,
-    ) -> Result<()> {
+    /// Replaces parameters by their values, in a statement that is not resolved as a whole. One
+    /// that has none may name a variable.
+    pub(crate) fn bind_params(&self, parsed: &mut SqlStatement, params: &Params) -> Result<()> {
         let zone = self.catalog.time_zone();
-        params::bind(parsed, params, &zone, |name| {
-            let placeholder = || build::placeholder(name);
-            self.catalog.variable(name).or_else(|| keeps_placeholders.then(placeholder))
-        })
+        let variable = |name: &str| self.catalog.variable(name);
+        params::Values::new(parsed, params, &zone, &variable).bind_all(parsed)
     }
 
     /// The query of a view, with the current values of its variables.
@@ -167,46 +198,53 @@ impl Resolver<'_> {
 
     /// Replaces the locations in a statement by tables, and views by their queries.
     pub(crate) fn bind(&self, parsed: &mut SqlStatement) -> Result<Vec<Source>> {
-        self.bind_tables(parsed, false, &|view| view)
+        self.bind_tables(parsed, Reading { keeps_placeholders: true, ..Reading::PLAIN })
     }
 
     /// The locations that a change of a table or view applies to.
     pub(crate) fn bind_target(&self, name: &ObjectName) -> Result<Vec<Source>> {
         let mut query = build::select_table(name.clone()).into();
-        self.bind_tables(&mut query, false, &View::into_writable)
+        let reading = Reading { prepare_view: &View::into_writable, ..Reading::PLAIN };
+        self.bind_tables(&mut query, reading)
     }
 
-    fn bind_tables(
-        &self,
-        parsed: &mut SqlStatement,
-        reads_materialized: bool,
-        prepare_view: &dyn Fn(View) -> View,
-    ) -> Result<Vec<Source>> {
+    fn bind_tables(&self, parsed: &mut SqlStatement, reading: Reading<'_>) -> Result<Vec<Source>> {
         let engine = self.runtime.engine();
+        let time_zone = &self.catalog.time_zone();
+        let variable = |name: &str| {
+            let placeholder = || build::placeholder(name);
+            self.catalog.variable(name).or_else(|| reading.keeps_placeholders.then(placeholder))
+        };
+        let values = params::Values::new(parsed, reading.params, time_zone, &variable);
+        let aliases = RefCell::new(self.catalog.list_schema_aliases());
         let mut sources = sources::bind(
             parsed,
             sources::Context {
                 table_exists: &|name| self.catalog.is_relation(name),
-                is_registered: &|name| self.catalog.context().table_function(name).is_ok(),
+                resolve_name: &|name, has_cte| {
+                    self.catalog.resolve_read_name(name, has_cte, &mut aliases.borrow_mut())
+                },
                 view: &|name| {
                     let Some(view) = self.catalog.find_view(name) else { return Ok(None) };
-                    let view = prepare_view(view);
+                    let view = (reading.prepare_view)(view);
                     let (query, _) = self.expand_view(&view).map_err(Error::without_place)?;
                     self.with_variables(query).map(Some)
                 },
                 is_materialized: &|name| {
-                    reads_materialized
+                    reading.reads_materialized
                         && self.catalog.find_view(name).is_some_and(|view| view.is_materialized)
                 },
                 attached: &|name| self.attached_source(name),
-                has_search_path: !self.catalog.search_path().is_empty(),
+                time_zone,
                 rejecting: &|locations| self.opener.reject_options(locations),
+                bind_parameter: &|expr| values.bind(expr),
                 bind_session_function: &|expr| self.bind_session_function(expr),
                 defaults: &engine.options.csv_options,
                 parse_type: &|text| self.parse_type(text, &self.catalog.macros()),
                 next_id: &mut || engine.next_id.fetch_add(1, Ordering::Relaxed),
             },
         )?;
+        aliases.into_inner().remove_from(parsed);
         sources
             .iter_mut()
             .filter(|it| it.purpose.has_locations())
@@ -275,44 +313,46 @@ impl Planner<'_> {
         view
     }
 
+    /// Resolves a statement and surveys it, in three traversals of its syntax.
     pub(crate) async fn resolve(
         &mut self,
-        statement: &mut SqlStatement,
+        mut statement: SqlStatement,
         request: Request<'_>,
-    ) -> Result<()> {
-        self.resolver().expand(statement, &self.executor.notes)?;
-        self.catalog.resolve_references(statement)?;
-        let keeps_placeholders = matches!(request.statement.mode, Mode::KeepPlaceholders);
-        self.resolver().bind_params(statement, request.params, keeps_placeholders)?;
-        if expand_table_names(statement) {
-            self.catalog.resolve_references(statement)?;
+    ) -> Result<Surveyed> {
+        if request.statement.is_summary() || matches!(statement, SqlStatement::Describe(_)) {
+            desugar::name_described(&mut statement);
         }
-        // The columns of a materialized view are known without refreshing it.
-        let needs_rows = !self.executor.files.is_quick_sample();
-        self.inputs.sources =
-            self.resolver().bind_tables(statement, needs_rows, &|view| self.prepare_view(view))?;
+        self.resolver().expand(&mut statement, request.params, &self.executor.notes)?;
+        let reading = Reading {
+            params: request.params,
+            keeps_placeholders: matches!(request.statement.mode, Mode::KeepPlaceholders),
+            // The columns of a materialized view are known without refreshing it.
+            reads_materialized: !self.executor.files.is_quick_sample(),
+            prepare_view: &|view| self.prepare_view(view),
+        };
+        self.inputs.sources = self.resolver().bind_tables(&mut statement, reading)?;
         if let Some(load) = self.destination.as_load() {
             self.inputs.sources.iter_mut().for_each(|source| load.apply(source));
         }
+        let mut statement = Surveyed::new(statement);
         #[cfg(feature = "databases")]
         {
             self.inputs.checks_remote_comparisons =
-                super::remote_comparisons::applies_to(self, statement);
+                super::remote_comparisons::applies_to(self, statement.survey());
         }
-        bind_information_schema(self, statement).await?;
+        if statement.survey().tables.iter().any(may_be_metadata) {
+            let mut changed = statement.into_statement();
+            Box::pin(bind_information_schema(self, &mut changed)).await?;
+            statement = Surveyed::new(changed);
+        }
         if let (Destination::Copy(columns), [source]) =
             (&self.destination, &mut self.inputs.sources[..])
         {
             columns.apply(&mut source.options);
         }
-        self.resolver().bind_session_functions(statement)?;
-        complexity_limits::check_copies(
-            statement,
-            self.executor.runtime.settings().planning_limit,
-        )?;
-        self.inputs.casts = StatementCasts::collect(statement, &request.statement.text, |name| {
-            Ok(self.resolver().parse_type(name, &Macros::default())?.0)
-        });
-        Ok(())
+        let limit = self.executor.runtime.settings().planning_limit;
+        complexity_limits::check_copies(&statement, limit)?;
+        self.inputs.casts = statement.survey().casts.in_text(&request.statement.text);
+        Ok(statement)
     }
 }

@@ -4,13 +4,10 @@
 //! Their calls become constants after views are inlined. So a view follows the session that reads
 //! it, and caches and clusters see only values.
 
-use datafusion::logical_expr::registry::FunctionRegistry;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::platform::environment;
 use swath_sql::ast::inspect::{args_of_call, is_literal, text_in, unparenthesized};
-use swath_sql::ast::visit::{flow, result, visit_expressions_mut};
 use swath_sql::ast::{Expr, build};
-use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::setting::StandardSetting;
 
 use super::definitions::standard_setting;
@@ -19,16 +16,9 @@ use crate::catalog::names::DATABASE;
 use crate::catalog::seeded_random::SETSEED;
 
 impl Resolver<'_> {
-    pub(super) fn bind_session_functions(&self, statement: &mut SqlStatement) -> Result<()> {
-        result(visit_expressions_mut(statement, |expr| flow(self.bind_session_function(expr))))
-    }
-
     pub(super) fn bind_session_function(&self, expr: &mut Expr) -> Result<()> {
         let call = &*expr;
-        // A function that the program has registered takes precedence.
-        let args_of = |name: &str| {
-            args_of_call(call, name).filter(|_| self.catalog.context().udf(name).is_err())
-        };
+        let args_of = |name: &str| args_of_call(call, name);
         let value = if let Some(args) = args_of("current_setting") {
             self.setting_value(only_name(&args, "current_setting", "TimeZone")?)?
         } else if let Some(args) = args_of("getenv") {

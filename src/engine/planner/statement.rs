@@ -99,6 +99,13 @@ impl Statement {
         Statement::new(query.into(), "".into())
     }
 
+    /// Only the text of a parsed query can tell that it has none.
+    pub(crate) fn may_have_parameters(&self) -> bool {
+        !matches!(self.parsed, SqlStatement::Query(_))
+            || self.index.is_none()
+            || self.text.contains(['$', '?'])
+    }
+
     /// Parses a text within the planning limit of a session.
     pub(crate) fn parse_all(sql: &str, runtime: &SessionRuntime) -> Result<Vec<Statement>> {
         let started = std::time::Instant::now();

@@ -14,10 +14,10 @@ use swath_dataset::Dataset;
 use swath_dataset::provider::DatasetTable;
 use swath_formats::json::Samples;
 use swath_plan::inspect::{any_expr, any_node};
-use swath_sql::binder::identifiers::{is_same_name, mentioned_parts};
+use swath_sql::binder::identifiers::is_same_name;
 use swath_sql::binder::{self, Binding, Environment, FoundTable};
 use swath_sql::locations::scan_hints::picks_unnamed_columns;
-use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::survey::Surveyed;
 
 use super::lineage::{Origin, Usage};
 
@@ -28,7 +28,7 @@ const NAMES_MAX: usize = 32;
 
 /// Whether the sample is not enough to bind a statement, whose plan is `plan`.
 pub(super) fn needs_all_files(
-    statement: &SqlStatement,
+    statement: &Surveyed,
     plan: &LogicalPlan,
     environment: Environment<'_>,
 ) -> Result<bool> {
@@ -63,7 +63,7 @@ pub(super) fn needs_all_files(
 
 /// Whether the result would have a key that appears after the sampled objects of a JSON file.
 pub(super) fn needs_late_keys(
-    statement: &SqlStatement,
+    statement: &Surveyed,
     samples: &Samples,
     environment: Environment<'_>,
 ) -> bool {
@@ -95,8 +95,9 @@ fn lacks(dataset: &Dataset, name: &str) -> bool {
 }
 
 /// The mentioned names that are aliases or outer columns, over which a column takes precedence.
-fn find_shadowable_names(statement: &SqlStatement, plan: &LogicalPlan) -> Result<BTreeSet<String>> {
-    let (mentioned, mut names) = (mentioned_parts(statement), BTreeSet::new());
+fn find_shadowable_names(statement: &Surveyed, plan: &LogicalPlan) -> Result<BTreeSet<String>> {
+    let mentioned = statement.survey().mentioned_parts();
+    let mut names = BTreeSet::new();
     any_node(plan, |node| {
         any_expr(node, |expr| {
             let name = match expr {
@@ -114,7 +115,7 @@ fn find_shadowable_names(statement: &SqlStatement, plan: &LogicalPlan) -> Result
 /// The columns that the result depends on if each sampled table has a column with this name.
 /// `None` if that is not known.
 fn bind_with_column(
-    statement: &SqlStatement,
+    statement: &Surveyed,
     (sampled, name): (&[&Arc<Dataset>], &str),
     environment: Environment<'_>,
 ) -> Option<BTreeSet<Origin>> {

@@ -100,7 +100,7 @@ impl StartNested for Runner {
     ) -> BoxFuture<'_, Result<AnswerStream>> {
         Box::pin(async move {
             if self.depth > NESTING_MAX {
-                return Err(Error::sql(format!("{statement} refers to itself")));
+                return Err(Error::sql("a view refers to itself through a nested statement"));
             }
             let inner = Runner { depth: self.depth + 1, inherited, ..self.clone() };
             inner.start(statement, params, cancel).await

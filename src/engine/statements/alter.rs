@@ -39,7 +39,7 @@ use crate::table::not_a_table;
 
 pub(super) async fn alter_table(planner: &Planner<'_>, request: Request<'_>) -> Result<Planned> {
     let mut statement = request.statement.parsed.clone();
-    planner.resolver().bind_params(&mut statement, request.params, false)?;
+    planner.resolver().bind_params(&mut statement, request.params)?;
     let SqlStatement::AlterTable(statement) = statement else {
         return Err(Error::internal("expected ALTER TABLE"));
     };

@@ -130,7 +130,7 @@ fn declarations_of(
     let definition = CreateTable { query: None, ..table.clone() };
     let mut definition = SqlStatement::CreateTable(Box::new(definition));
     // Later statements have other parameters.
-    planner.resolver().bind_params(&mut definition, request.params, false)?;
+    planner.resolver().bind_params(&mut definition, request.params)?;
     let SqlStatement::CreateTable(definition) = definition else {
         return Err(Error::internal("expected CREATE TABLE"));
     };

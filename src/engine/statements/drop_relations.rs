@@ -8,7 +8,6 @@ use datafusion::catalog::information_schema::INFORMATION_SCHEMA;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_sql::ast::ObjectName;
 use swath_sql::binder::identifiers::{table_reference, view_key};
-use swath_sql::locations::sources::nested_queries;
 use swath_sql::statement::table_names::{as_location, change_references};
 use swath_sql::statement::{Dependents, DropObjects, ObjectKind};
 use swath_storage::catalog::Kind;
@@ -98,17 +97,12 @@ fn add_dependents(planner: &Planner<'_>, dropped: &mut Vec<String>, restricts: b
 fn view_inputs(planner: &Planner<'_>, key: &str) -> Vec<String> {
     let is_stored = |key: &str| planner.catalog.stored_kind(key).is_some();
     let mut inputs: Vec<String> = Vec::new();
-    let mut pending = Vec::from_iter(planner.resolver().view(key));
-    while let Some(mut query) = pending.pop() {
+    if let Some(mut query) = planner.resolver().view(key) {
         change_references(&mut query, &mut |name: &mut ObjectName, _| {
             if as_location(name).is_none() {
                 inputs.push(view_key(name));
             }
         });
-        for mut nested in nested_queries(query) {
-            planner.catalog.pin_references(&mut nested, &[]);
-            pending.push(nested);
-        }
     }
     inputs.retain(|input| !is_stored(key) || is_stored(input));
     inputs

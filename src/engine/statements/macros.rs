@@ -8,6 +8,7 @@ use swath_sql::ast::{Expr as SqlExpr, build};
 use swath_sql::binder::identifiers::written_name;
 use swath_sql::desugar;
 use swath_sql::macros::{self, Macro};
+use swath_sql::params::Params;
 use swath_sql::parser::markers;
 use swath_sql::statement::create::{CreateMacro, CreateType, IfExists};
 use swath_sql::statement::{DropObjects, ObjectKind, Statement as SqlStatement};
@@ -29,7 +30,7 @@ pub(super) fn create_macro(
 ) -> Result<Planned> {
     let _timer = planner.executor.timer.run();
     let mut statement = request.statement.parsed.clone();
-    planner.resolver().expand(&mut statement, &planner.executor.notes)?;
+    planner.resolver().expand(&mut statement, &Params::new(), &planner.executor.notes)?;
     let SqlStatement::CreateMacro(expanded) = statement else {
         return Err(Error::internal("expected CREATE MACRO"));
     };

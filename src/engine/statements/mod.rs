@@ -98,7 +98,9 @@ async fn dispatch_with_locks(
     }
     enter_catalog(planner.catalog, &mut planner.executor)?;
     let mut statement = Box::new(statement.clone());
-    planner.resolver().bind_locations(&mut statement.parsed, params)?;
+    if statement.may_have_parameters() {
+        planner.resolver().bind_locations(&mut statement.parsed, params)?;
+    }
     let access = Access::resolve(planner, &mut statement.parsed)?;
     client_checks::check_lost_update(planner, &access)?;
     let _table_lock = match access.stored_key() {

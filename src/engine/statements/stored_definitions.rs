@@ -5,6 +5,7 @@ use swath_common::notes::Notes;
 use swath_sql::ast::inspect::text_in;
 use swath_sql::ast::visit::has;
 use swath_sql::locations::relative::{BaseDirectory, anchor_locations};
+use swath_sql::params::Params;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::create::{CreateView, IfExists};
 use swath_sql::statement::source_text::split_overloads;
@@ -104,7 +105,7 @@ fn definition_text(
     store: &Store,
 ) -> Result<String> {
     let mut expanded = definition.clone();
-    resolver.expand(&mut expanded, &Notes::default())?;
+    resolver.expand(&mut expanded, &Params::new(), &Notes::default())?;
     let base = BaseDirectory { path: store.base_directory().to_path_buf(), is_explicit: true };
     let is_table = |name: &str| resolver.catalog.is_relation(name);
     // Any string of a macro may become a location in another one.

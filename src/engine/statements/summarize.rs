@@ -5,7 +5,8 @@ use swath_common::notes::NoteKind;
 use swath_functions::registry::{Property, has_property};
 use swath_sql::ast::Query;
 use swath_sql::ast::inspect::called_functions;
-use swath_sql::statement::{Statement as SqlStatement, summarize};
+use swath_sql::statement::summarize;
+use swath_sql::survey::Surveyed;
 
 use crate::planner::destination::Destination;
 use crate::planner::rebind::Planning;
@@ -30,7 +31,7 @@ async fn plan_summary_query(planner: &Planner<'_>, bound: &Bound<'_>) -> Plannin
     let len_bytes = bound.tables.len_bytes();
     // The size of a generated series is unknown.
     let has_series =
-        called_functions(&bound.statement).iter().any(|name| has_property(name, Property::Series));
+        called_functions(&*bound.statement).iter().any(|name| has_property(name, Property::Series));
     let is_exact = len_bytes <= EXACT_LEN_MAX_BYTES && !has_series;
     let query =
         bound.statement.as_query().cloned().ok_or_else(|| Error::internal("expected a query"))?;
@@ -41,7 +42,6 @@ async fn plan_summary_query(planner: &Planner<'_>, bound: &Bound<'_>) -> Plannin
             .notes
             .add(NoteKind::Rounded, "quantiles are approximate because the input is large");
     }
-    let statement =
-        SqlStatement::from(summarize::build_query(query, plan.schema().as_arrow(), is_exact));
-    planner.plan_query(&statement).await
+    let summary = summarize::build_query(query, plan.schema().as_arrow(), is_exact);
+    planner.plan_query(&Surveyed::new(summary.into())).await
 }

@@ -14,7 +14,6 @@ use swath_optimizer::logical::tie_break;
 use swath_sql::ast::{ObjectName, Query};
 use swath_sql::binder::identifiers::view_key;
 use swath_sql::differences::remark_on_syntax;
-use swath_sql::locations::sources::check_no_nested_statement;
 use swath_sql::macros::type_name;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::create::CreateView;
@@ -48,7 +47,6 @@ pub(super) async fn create_view(
     let source = written.map(|text| replace_view_name(text, &definition.name)).transpose()?;
     let mut source = source.unwrap_or_else(|| definition.to_string());
     if !catalog.search_path().is_empty() {
-        check_no_nested_statement(&query)?;
         source =
             replace_references(&source, &|name, has_cte| catalog.resolve_reference(name, has_cte))?;
         if !resolver.expand_view(&view).is_ok_and(|(plain, _)| plain == query) {

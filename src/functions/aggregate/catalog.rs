@@ -11,16 +11,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("any_value(x)", "Returns the first value that is not NULL.",
         "SELECT any_value(x) FROM (VALUES (NULL), (2)) t(x)")
         .aliases(&["arbitrary"])
-        .properties(&[OrderSensitive, KeepsCanonicalNan])
-        .macros(&[
-            "any_value(x) AS first_value(x) FILTER (WHERE x IS NOT NULL)",
-            "arbitrary(x) AS any_value(x)",
-        ]),
+        .properties(&[OrderSensitive, KeepsCanonicalNan]),
     function("approx_distinct(x)", "Estimates the number of distinct values with HyperLogLog.",
         "SELECT approx_distinct(x) FROM range(1, 5) t(x)")
         .aliases(&["approx_count_distinct"])
-        .properties(&[OrderInsensitive])
-        .macros(&["approx_count_distinct(x) AS approx_distinct(x)"]),
+        .properties(&[OrderInsensitive]),
     function("approx_median(x)", "Estimates the median with a t-digest.",
         "SELECT approx_median(x) FROM range(1, 5) t(x)"),
     function("approx_percentile_cont(fraction [, centroids]) WITHIN GROUP (ORDER BY x)",
@@ -34,105 +29,42 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("approx_quantile(x, fraction)",
         "Estimates a quantile with a t-digest; a list of fractions gives a list.",
         "SELECT approx_quantile(x, 0.5) FROM range(1, 5) t(x)")
-        .properties(&[Quantile])
-        .macros(&["approx_quantile(x, q) AS approx_percentile_cont(q) WITHIN GROUP (ORDER BY x)"]),
+        .properties(&[Quantile]),
     function("approx_top_k(x, k)", "Lists the k most frequent values, the most frequent first.",
-        "SELECT approx_top_k(x, 1) FROM (VALUES (1), (2), (2)) t(x)")
-        .macros(&[
-            "approx_top_k(x, k) AS \
-             list_transform(array_slice(array_sort(list_transform(map_entries(histogram(x)), e -> \
-             {'n': e['value'], 'x': e['key']}), 'DESC', 'NULLS LAST'), 1, swath_top_count(k)), \
-             e -> e['x'])",
-        ]),
+        "SELECT approx_top_k(x, 1) FROM (VALUES (1), (2), (2)) t(x)"),
     // An ORDER BY in the call breaks ties.
     function("arg_max(value, key [, n])",
         "Returns the value in the row with the largest key, or a list for the n largest, skipping \
          NULLs.",
         "SELECT arg_max(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
         .aliases(&["max_by"])
-        .properties(&[KeepsCanonicalNan])
-        .macros(&[
-            "arg_max(a, b) AS first_value(a ORDER BY b DESC) FILTER (WHERE b IS NOT NULL AND a IS \
-             NOT NULL)",
-            "max_by(a, b) AS first_value(a ORDER BY b DESC) FILTER (WHERE b IS NOT NULL AND a IS \
-             NOT NULL)",
-            "arg_max(a, b, n) AS array_slice(array_agg(a ORDER BY b DESC) FILTER (WHERE b IS NOT \
-             NULL AND a IS NOT NULL), 1, swath_top_count(n))",
-            "max_by(a, b, n) AS array_slice(array_agg(a ORDER BY b DESC) FILTER (WHERE b IS NOT \
-             NULL AND a IS NOT NULL), 1, swath_top_count(n))",
-            "swath_distinct_arg_max(a, b, n) AS list_transform(array_slice(array_sort(\
-             array_agg({'b': b, 'a': a}) FILTER (WHERE b IS NOT NULL AND a IS NOT NULL), \
-             'DESC'), 1, swath_top_count(n)), e -> e['a'])",
-            "swath_distinct_max_by(a, b, n) AS swath_distinct_arg_max(a, b, n)",
-        ]),
+        .properties(&[KeepsCanonicalNan]),
     function("arg_max_null(value, key)",
         "Returns the value in the row with the largest key, even if that value is NULL.",
-        "SELECT arg_max_null(k, v) FROM (VALUES ('a', 1), (NULL, 2)) t(k, v)")
-        .macros(&[
-            "arg_max_null(a, b) AS array_element(first_value([a] ORDER BY b DESC) FILTER (WHERE \
-             b IS NOT NULL), 1)",
-        ]),
+        "SELECT arg_max_null(k, v) FROM (VALUES ('a', 1), (NULL, 2)) t(k, v)"),
     function("arg_max_nulls_last(value, key [, n])",
         "Works like arg_max, but keeps NULL values and ranks NULL keys last.",
-        "SELECT arg_max_nulls_last(k, v, 2) FROM (VALUES ('a', 1), (NULL, 2)) t(k, v)")
-        .macros(&[
-            "arg_max_nulls_last(a, b) AS array_element(first_value([a] ORDER BY b DESC NULLS \
-             LAST), 1)",
-            "arg_max_nulls_last(a, b, n) AS array_slice(array_agg(a ORDER BY b DESC NULLS LAST), \
-             1, swath_top_count(n))",
-            "swath_distinct_arg_max_nulls_last(a, b, n) AS list_transform(array_slice(array_sort(\
-             array_agg({'rank': b IS NOT NULL, 'b': b, 'a': a}), 'DESC'), 1, \
-             swath_top_count(n)), e -> e['a'])",
-        ]),
+        "SELECT arg_max_nulls_last(k, v, 2) FROM (VALUES ('a', 1), (NULL, 2)) t(k, v)"),
     function("arg_min(value, key [, n])",
         "Returns the value in the row with the smallest key, or a list for the n smallest, \
          skipping NULLs.",
         "SELECT arg_min(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
         .aliases(&["min_by"])
-        .properties(&[KeepsCanonicalNan])
-        .macros(&[
-            "arg_min(a, b) AS first_value(a ORDER BY b) FILTER (WHERE b IS NOT NULL AND a IS NOT \
-             NULL)",
-            "min_by(a, b) AS first_value(a ORDER BY b) FILTER (WHERE b IS NOT NULL AND a IS NOT \
-             NULL)",
-            "arg_min(a, b, n) AS array_slice(array_agg(a ORDER BY b) FILTER (WHERE b IS NOT NULL \
-             AND a IS NOT NULL), 1, swath_top_count(n))",
-            "min_by(a, b, n) AS array_slice(array_agg(a ORDER BY b) FILTER (WHERE b IS NOT NULL \
-             AND a IS NOT NULL), 1, swath_top_count(n))",
-            "swath_distinct_arg_min(a, b, n) AS list_transform(array_slice(array_sort(\
-             array_agg({'b': b, 'a': a}) FILTER (WHERE b IS NOT NULL AND a IS NOT NULL), \
-             'ASC'), 1, swath_top_count(n)), e -> e['a'])",
-            "swath_distinct_min_by(a, b, n) AS swath_distinct_arg_min(a, b, n)",
-        ]),
+        .properties(&[KeepsCanonicalNan]),
     function("arg_min_null(value, key)",
         "Returns the value in the row with the smallest key, even if that value is NULL.",
-        "SELECT arg_min_null(k, v) FROM (VALUES ('a', 1), (NULL, 2)) t(k, v)")
-        .macros(&[
-            "arg_min_null(a, b) AS array_element(first_value([a] ORDER BY b) FILTER (WHERE b IS \
-             NOT NULL), 1)",
-        ]),
+        "SELECT arg_min_null(k, v) FROM (VALUES ('a', 1), (NULL, 2)) t(k, v)"),
     function("arg_min_nulls_last(value, key [, n])",
         "Works like arg_min, but keeps NULL values and ranks NULL keys last.",
-        "SELECT arg_min_nulls_last(k, v, 2) FROM (VALUES ('a', 1), (NULL, 2)) t(k, v)")
-        .macros(&[
-            "arg_min_nulls_last(a, b) AS array_element(first_value([a] ORDER BY b NULLS LAST), 1)",
-            "arg_min_nulls_last(a, b, n) AS array_slice(array_agg(a ORDER BY b NULLS LAST), 1, \
-             swath_top_count(n))",
-            "swath_distinct_arg_min_nulls_last(a, b, n) AS list_transform(array_slice(array_sort(\
-             array_agg({'rank': b IS NULL, 'b': b, 'a': a}), 'ASC'), 1, \
-             swath_top_count(n)), e -> e['a'])",
-        ]),
+        "SELECT arg_min_nulls_last(k, v, 2) FROM (VALUES ('a', 1), (NULL, 2)) t(k, v)"),
     function("argmax(value, key)", "Works like arg_max with two arguments.",
-        "SELECT argmax(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
-        .macros(&["argmax(a, b) AS arg_max(a, b)"]),
+        "SELECT argmax(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)"),
     function("argmin(value, key)", "Works like arg_min with two arguments.",
-        "SELECT argmin(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
-        .macros(&["argmin(a, b) AS arg_min(a, b)"]),
+        "SELECT argmin(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)"),
     function("array_agg(x [ORDER BY key])", "Collects the values, including NULLs, into a list.",
         "SELECT array_agg(x ORDER BY x DESC) FROM range(1, 5) t(x)")
         .aliases(&["list"])
-        .properties(&[ListsArguments, OrderSensitive, CollectsValues])
-        .macros(&["list(x) AS array_agg(x)"]),
+        .properties(&[ListsArguments, OrderSensitive, CollectsValues]),
     function("avg(x)", "Returns the arithmetic mean.", "SELECT avg(x) FROM range(1, 5) t(x)")
         .aliases(&["mean"])
         .properties(&[OrderInsensitive, IgnoresNanBits, KeepsCanonicalNan]),
@@ -160,15 +92,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[OrderInsensitive]),
     function("count_if(condition)", "Counts the rows in which a condition is true.",
         "SELECT count_if(x > 1) FROM range(1, 5) t(x)")
-        .aliases(&["countif"])
-        .macros(&[
-            "count_if(x) AS count(*) FILTER (WHERE x)",
-            "countif(x) AS count(*) FILTER (WHERE x)",
-        ]),
+        .aliases(&["countif"]),
     function("count_star()", "Counts all rows; the same as count(*).",
-        "SELECT count_star() FROM range(3)")
-        .macros(&["count_star() AS count(*)"])
-        .properties(&[Property::Replaceable]),
+        "SELECT count_star() FROM range(3)"),
     function("covar_pop(y, x)", "Returns the population covariance.",
         "SELECT covar_pop(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)")
         .properties(&[OrderInsensitive]),
@@ -182,51 +108,28 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT entropy(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
         .properties(&[Holistic]),
     function("favg(x)", "Returns the mean as DOUBLE, compensating for rounding errors.",
-        "SELECT favg(0.1) FROM range(10)")
-        .macros(&["favg(x) AS avg(CAST(x AS DOUBLE))"]),
+        "SELECT favg(0.1) FROM range(10)"),
     function("first(x [ORDER BY key])", "Returns the first value, even if it is NULL.",
-        "SELECT first(x ORDER BY x DESC) FROM range(1, 5) t(x)")
-        .macros(&["first(x) AS first_value(x)"]),
+        "SELECT first(x ORDER BY x DESC) FROM range(1, 5) t(x)"),
     function("fsum(x)", "Adds up the values as DOUBLE, compensating for rounding errors.",
         "SELECT fsum(0.1) FROM range(10)")
-        .aliases(&["kahan_sum", "sumkahan"])
-        .macros(&[
-            "fsum(x) AS sum(CAST(x AS DOUBLE))",
-            "kahan_sum(x) AS sum(CAST(x AS DOUBLE))",
-            "sumkahan(x) AS sum(CAST(x AS DOUBLE))",
-        ]),
+        .aliases(&["kahan_sum", "sumkahan"]),
     function("geomean(x)", "Returns the geometric mean.",
         "SELECT geomean(x) FROM (VALUES (2), (8)) t(x)")
-        .aliases(&["geometric_mean"])
-        .macros(&[
-            "geomean(x) AS exp(avg(ln(CAST(x AS DOUBLE))))",
-            "geometric_mean(x) AS exp(avg(ln(CAST(x AS DOUBLE))))",
-        ]),
+        .aliases(&["geometric_mean"]),
     function("grouping(column, ...)",
         "Returns a bit mask with a 1 for each column that the current grouping set omits.",
         "SELECT x, grouping(x) FROM range(2) t(x) GROUP BY ROLLUP (x) ORDER BY x"),
     function("grouping_id(column, ...)", "The same as grouping.",
-        "SELECT x, grouping_id(x) FROM range(2) t(x) GROUP BY ROLLUP (x) ORDER BY x")
-        .properties(&[Property::Replaceable]),
+        "SELECT x, grouping_id(x) FROM range(2) t(x) GROUP BY ROLLUP (x) ORDER BY x"),
     function("histogram(x [, bins])",
         "Returns a map from each distinct value, or from the inclusive upper bound of each bin, \
          to its count.",
         "SELECT histogram(x), histogram(x, [2, 10]) FROM (VALUES (1), (2), (4), (9)) t(x)")
-        .properties(&[Holistic, SortsItems])
-        .macros(&[
-            "histogram(x, bins) AS swath_all_bins(histogram(swath_upper_bin(x, bins)), bins)",
-            "swath_distinct_histogram(x, bins) AS swath_all_bins(list_histogram(\
-             list_transform(array_agg(x), e -> swath_upper_bin(e, bins))), bins)",
-        ]),
+        .properties(&[Holistic, SortsItems]),
     function("histogram_exact(x, values)",
         "Returns a map from each listed value to its count; a last entry counts all others.",
-        "SELECT histogram_exact(x, [1, 3]) FROM (VALUES (1), (2), (4), (9)) t(x)")
-        .macros(&[
-            "histogram_exact(x, bins) AS swath_all_bins(histogram(swath_exact_bin(x, bins)), \
-             bins)",
-            "swath_distinct_histogram_exact(x, bins) AS swath_all_bins(list_histogram(\
-             list_transform(array_agg(x), e -> swath_exact_bin(e, bins))), bins)",
-        ]),
+        "SELECT histogram_exact(x, [1, 3]) FROM (VALUES (1), (2), (4), (9)) t(x)"),
     function("kurtosis(x)", "Returns the excess kurtosis, corrected for the sample size.",
         "SELECT kurtosis(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
         .properties(&[OrderInsensitive]),
@@ -234,25 +137,16 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT kurtosis_pop(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
         .properties(&[OrderInsensitive]),
     function("last(x [ORDER BY key])", "Returns the last value, even if it is NULL.",
-        "SELECT last(x ORDER BY x DESC) FROM range(1, 5) t(x)")
-        .macros(&["last(x) AS last_value(x)"]),
+        "SELECT last(x ORDER BY x DESC) FROM range(1, 5) t(x)"),
     function("listagg(x [, separator])",
         "Joins the strings with a separator, which is empty by default.",
         "SELECT listagg(k ORDER BY k) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
-        .properties(&[CollectsValues])
-        .macros(&[
-            "listagg(x) AS string_agg(x, '')",
-            "listagg(x, separator) AS string_agg(x, separator)",
-        ]),
+        .properties(&[CollectsValues]),
     function("lttb(x, y, n ORDER BY x)",
         "Reduces a series to at most n points that keep its shape \
          (Largest-Triangle-Three-Buckets).",
         "SELECT lttb(x, x * x, 3 ORDER BY x) FROM range(10) t(x)")
-        .properties(&[OrderSensitive])
-        .macros(&[
-            "lttb(a, b, n) AS swath_lttb(array_agg(named_struct('x', a, 'y', b)) FILTER (WHERE a \
-             IS NOT NULL AND b IS NOT NULL), n)",
-        ]),
+        .properties(&[OrderSensitive]),
     function("mad(x)",
         "Returns the median absolute deviation from the median; for dates and times it is an \
          interval.",
@@ -260,11 +154,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[Holistic]),
     function("max(x [, n])", "Returns the largest value, or a list of the n largest.",
         "SELECT max(x), max(x, 2) FROM range(1, 5) t(x)")
-        .properties(&[PicksValue, ComparesArguments, OrderInsensitive, KeepsCanonicalNan])
-        .macros(&[
-            "max(x, n) AS array_slice(array_agg(x ORDER BY x DESC) FILTER (WHERE x IS NOT NULL), \
-             1, swath_top_count(n))",
-        ]),
+        .properties(&[PicksValue, ComparesArguments, OrderInsensitive, KeepsCanonicalNan]),
     function("median(x)",
         "Returns the middle value, or the mean of the two middle numbers, times or intervals; the \
          mean of DECIMAL values is truncated to their scale.",
@@ -272,18 +162,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[PicksValue, ComparesArguments, Holistic]),
     function("min(x [, n])", "Returns the smallest value, or a list of the n smallest.",
         "SELECT min(x), min(x, 2) FROM range(1, 5) t(x)")
-        .properties(&[PicksValue, ComparesArguments, OrderInsensitive, KeepsCanonicalNan])
-        .macros(&[
-            "min(x, n) AS array_slice(array_agg(x ORDER BY x) FILTER (WHERE x IS NOT NULL), 1, \
-             swath_top_count(n))",
-        ]),
+        .properties(&[PicksValue, ComparesArguments, OrderInsensitive, KeepsCanonicalNan]),
     function("mode(x [ORDER BY key])",
         "Returns the most frequent value; of several, the first in the order, or else the smallest.",
         "SELECT mode(x) FROM (VALUES (1), (2), (2)) t(x)")
-        .properties(&[PicksValue, SortsItems, Holistic, KeepsCanonicalNan])
-        .macros(&[
-            "mode_in_order(x) AS swath_first_mode(array_agg(x) FILTER (WHERE x IS NOT NULL))",
-        ]),
+        .properties(&[PicksValue, SortsItems, Holistic, KeepsCanonicalNan]),
     function("percentile_cont(fraction) WITHIN GROUP (ORDER BY x)",
         "Returns an exact percentile, interpolating between adjacent values.",
         "SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)")
@@ -293,27 +176,18 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)")
         .properties(&[Quantile, KeepsCanonicalNan]),
     function("product(x)", "Multiplies the values as DOUBLE.",
-        "SELECT product(x) FROM range(1, 5) t(x)")
-        .macros(&["product(x) AS swath_product(CAST(x AS DOUBLE))"]),
+        "SELECT product(x) FROM range(1, 5) t(x)"),
     function("quantile_cont(x, fraction)",
         "Returns an exact quantile, interpolating between adjacent values; a list of fractions \
          gives a list.",
         "SELECT quantile_cont(x, [0.25, 0.5]) FROM range(1, 5) t(x)")
-        .properties(&[Quantile])
-        .macros(&["quantile_cont(x, q) AS percentile_cont(x, q)"]),
+        .properties(&[Quantile]),
     function("quantile_disc(x, fraction)",
         "Returns the first value at or beyond a fraction of the sorted values; a list of \
          fractions gives a list.",
         "SELECT quantile_disc(x, 0.5) FROM range(1, 5) t(x)")
         .aliases(&["quantile"])
-        .properties(&[Quantile])
-        .macros(&[
-            "quantile_disc(x, q) AS swath_quantile_disc(array_agg(x) FILTER (WHERE x IS NOT \
-             NULL), q, false)",
-            "quantile(x, q) AS quantile_disc(x, q)",
-            "quantile_disc_from_above(x, q) AS swath_quantile_disc(array_agg(x) FILTER (WHERE x \
-             IS NOT NULL), q, true)",
-        ]),
+        .properties(&[Quantile]),
     function("regr_avgx(y, x)",
         "Returns the mean of x over the rows in which neither argument is NULL.",
         "SELECT regr_avgx(y, x) FROM (VALUES (1, 3), (2, 5), (3, 7)) t(x, y)"),
@@ -338,12 +212,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("reservoir_quantile(x, fraction [, sample_size])",
         "Returns the lower neighbor of a quantile; it uses all values, whatever the sample size.",
         "SELECT reservoir_quantile(x, 0.5) FROM (VALUES (1), (2), (4), (9)) t(x)")
-        .properties(&[Quantile])
-        .macros(&[
-            "reservoir_quantile(x, q) AS swath_quantile_lower(array_agg(x) FILTER (WHERE x IS \
-             NOT NULL), q, false)",
-            "reservoir_quantile(x, q, sample_size) AS reservoir_quantile(x, q)",
-        ]),
+        .properties(&[Quantile]),
     function("sem(x)",
         "Returns the standard error of the mean, from the population standard deviation.",
         "SELECT sem(x) FROM (VALUES (1), (2), (4), (9)) t(x)")
@@ -363,35 +232,20 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Joins the strings with a separator, which is a comma by default, skipping NULLs.",
         "SELECT string_agg(k, '-' ORDER BY k) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
         .aliases(&["group_concat"])
-        .properties(&[OrderSensitive, CollectsValues])
-        .macros(&[
-            "string_agg(x) AS string_agg(x, ',')",
-            "group_concat(x) AS string_agg(x, ',')",
-            "group_concat(x, separator) AS string_agg(x, separator)",
-        ]),
+        .properties(&[OrderSensitive, CollectsValues]),
     function("sum(x)", "Adds up the values; the result is NULL if there are none.",
         "SELECT sum(x) FROM range(1, 5) t(x)")
         .properties(&[OrderInsensitive, IgnoresNanBits, KeepsCanonicalNan]),
     function("var(x)", "Returns the sample variance.", "SELECT var(x) FROM range(1, 5) t(x)")
         .aliases(&["var_samp", "var_sample", "variance"])
-        .properties(&[OrderInsensitive])
-        .macros(&["variance(x) AS var_samp(x)"]),
+        .properties(&[OrderInsensitive]),
     function("var_pop(x)", "Returns the population variance.",
         "SELECT var_pop(x) FROM range(1, 5) t(x)")
         .aliases(&["var_population"])
         .properties(&[OrderInsensitive]),
     function("weighted_avg(x, weight)", "Returns the weighted mean.",
         "SELECT weighted_avg(x, w) FROM (VALUES (10, 3), (20, 1)) t(x, w)")
-        .aliases(&["wavg"])
-        .macros(&[
-            "weighted_avg(x, w) AS sum(x * w) / sum(w) FILTER (WHERE x IS NOT NULL)",
-            "wavg(x, w) AS sum(x * w) / sum(w) FILTER (WHERE x IS NOT NULL)",
-            "swath_distinct_weighted_avg(x, w) AS \
-             list_sum(list_transform(array_agg({'x': x, 'w': w}), e -> e['x'] * e['w'])) / \
-             list_sum(list_transform(array_agg({'x': x, 'w': w}) FILTER (WHERE x IS NOT NULL), \
-             e -> e['w']))",
-            "swath_distinct_wavg(x, w) AS swath_distinct_weighted_avg(x, w)",
-        ]),
+        .aliases(&["wavg"]),
     unlisted("swath_first_mode").properties(&[PicksItem]),
     unlisted("swath_frame_quantile"),
     unlisted("swath_product").properties(&[OrderInsensitive]),

@@ -1,7 +1,7 @@
 //! Registry entries for the functions that convert or inspect types, in alphabetical order.
 
 use crate::registry::Property::HiddenInExplain;
-use crate::registry::{Entry, Property, function, unlisted};
+use crate::registry::{Entry, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[
@@ -21,27 +21,20 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("cast_to_type(value, reference)", "Casts a value to the type of another expression.",
         "SELECT cast_to_type('42', 0)"),
     function("enum_code(value)", "Returns the position of a value in its ENUM, starting at 0.",
-        "SELECT enum_code('large'::ENUM('small', 'large'))")
-        .properties(&[Property::Replaceable]),
+        "SELECT enum_code('large'::ENUM('small', 'large'))"),
     function("enum_first(value)", "Returns the first label of the ENUM of a value.",
-        "SELECT enum_first(NULL::ENUM('small', 'large'))")
-        .macros(&["enum_first(x) AS enum_range(x)[1]"])
-        .properties(&[Property::Replaceable]),
+        "SELECT enum_first(NULL::ENUM('small', 'large'))"),
     function("enum_last(value)", "Returns the last label of the ENUM of a value.",
-        "SELECT enum_last(NULL::ENUM('small', 'large'))")
-        .macros(&["enum_last(x) AS enum_range(x)[-1]"])
-        .properties(&[Property::Replaceable]),
+        "SELECT enum_last(NULL::ENUM('small', 'large'))"),
     function("enum_range(value)", "Returns all labels of the ENUM of a value.",
-        "SELECT enum_range(NULL::ENUM('small', 'large'))")
-        .properties(&[Property::Replaceable]),
+        "SELECT enum_range(NULL::ENUM('small', 'large'))"),
     function("try_cast_to_type(value, reference)",
         "Casts a value to the type of another expression, and returns NULL if that fails.",
         "SELECT try_cast_to_type('abc', 0)"),
     // Unlike in DuckDB, `pg_typeof` has upper case too, FLOAT is shown as REAL, and a field name
     // that is a keyword has no quotes.
     function("typeof(value)", "Returns the name of the SQL type of a value.", "SELECT typeof(1.5)")
-        .aliases(&["pg_typeof"])
-        .macros(&["pg_typeof(x) AS typeof(x)"]),
+        .aliases(&["pg_typeof"]),
     function("with_metadata(value, key, string, ...)",
         "Returns a value with keys and strings added to its Arrow field metadata.",
         "SELECT with_metadata(1, 'unit', 'kg')"),

@@ -13,11 +13,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[ComparesArguments, UnifiesArguments]),
     function("if(condition, a, b)", "Returns a if the condition is true, and otherwise b.",
         "SELECT if(2 > 1, 'yes', 'no')")
-        .aliases(&["iff"])
-        .macros(&[
-            "if(condition, a, b) AS CASE WHEN condition THEN a ELSE b END",
-            "iff(condition, a, b) AS CASE WHEN condition THEN a ELSE b END",
-        ]),
+        .aliases(&["iff"]),
     function("least(value, ...)", "Returns the smallest argument, skipping NULLs.",
         "SELECT least(1, NULL, 3)")
         .properties(&[ComparesArguments, UnifiesArguments]),
@@ -27,11 +23,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("nvl(value, fallback)", "Returns the value, or the fallback if it is NULL.",
         "SELECT nvl(NULL, 0)")
         .aliases(&["ifnull"])
-        .properties(&[UnifiesArguments])
-        .macros(&["ifnull(a, b) AS coalesce(a, b)"]),
+        .properties(&[UnifiesArguments]),
     function("nvl2(value, a, b)", "Returns a if the value is not NULL, and otherwise b.",
-        "SELECT nvl2(NULL, 'set', 'missing')")
-        .macros(&["nvl2(tested, a, b) AS CASE WHEN tested IS NOT NULL THEN a ELSE b END"]),
+        "SELECT nvl2(NULL, 'set', 'missing')"),
     function("switch([key, ] MAP {case: value, ...} [, default])",
         "Returns the value of the first case that equals the key or, without a key, is true.",
         "SELECT switch(2, MAP {1: 'one', 2: 'two'}, 'many')"),

@@ -3,46 +3,35 @@
 use crate::registry::Property::{
     Expensive, HiddenInExplain, ReadsString, TakesDatePart, TakesScalars,
 };
-use crate::registry::{Entry, Property, function, unlisted};
+use crate::registry::{Entry, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[
     function("age(end, start) or age(start)",
         "Returns the interval from start to end (default: today) in years, months, days and time.",
         "SELECT age(DATE '2024-03-15', DATE '2023-01-10')")
-        .properties(&[TakesScalars])
-        .macros(&["age(x) AS age(CAST(current_date() AS TIMESTAMP), x)"]),
+        .properties(&[TakesScalars]),
     function("ago(interval)", "Subtracts an interval from the time at which the statement started.",
-        "SELECT ago(INTERVAL '2 hours')")
-        .macros(&["ago(width) AS now() - CAST(width AS INTERVAL)"]),
+        "SELECT ago(INTERVAL '2 hours')"),
     function("at_time_zone(timestamp, zone)",
         "Converts a local time in a zone to an instant, or an instant to the local time there; \
          the same as AT TIME ZONE.",
         "SELECT at_time_zone(TIMESTAMP '2024-03-15 12:00', 'Asia/Tokyo')"),
     function("century(date)", "Returns the century; 2001 to 2100 is 21.",
-        "SELECT century(DATE '2024-03-15')")
-        .macros(&[
-            "century(x) AS (year(x) + CASE WHEN typeof(x) = 'INTERVAL' THEN 0 ELSE 99 END) // 100",
-        ]),
+        "SELECT century(DATE '2024-03-15')"),
     function("current_date()", "Returns the date on which the statement started.",
         "SELECT current_date()")
-        .aliases(&["today"])
-        .macros(&["today() AS current_date()"]),
+        .aliases(&["today"]),
     function("current_localtimestamp()",
         "Returns the local date and time at which the statement started, without a time zone.",
-        "SELECT current_localtimestamp()")
-        .macros(&["current_localtimestamp() AS CAST(now() AS TIMESTAMP)"]),
+        "SELECT current_localtimestamp()"),
     function("current_time()", "Returns the time of day at which the statement started.",
         "SELECT current_time()")
-        .aliases(&["current_localtime", "get_current_time"])
-        .macros(&["current_localtime() AS current_time()", "get_current_time() AS current_time()"]),
+        .aliases(&["current_localtime", "get_current_time"]),
     function("date(value)", "Casts a timestamp or a string to DATE.",
-        "SELECT date(TIMESTAMP '2024-03-15 10:47:30')")
-        .macros(&["date(x) AS CAST(x AS DATE)"])
-        .properties(&[Property::Replaceable]),
+        "SELECT date(TIMESTAMP '2024-03-15 10:47:30')"),
     function("date_add(date, interval)", "Adds an interval to a date or timestamp.",
-        "SELECT date_add(DATE '2024-01-31', INTERVAL '1 month')")
-        .macros(&["date_add(x, width) AS x + width"]),
+        "SELECT date_add(DATE '2024-01-31', INTERVAL '1 month')"),
     function("date_bin(width, timestamp [, origin])",
         "Rounds down to a multiple of an interval, counted from the origin (default 1970-01-01).",
         "SELECT date_bin(INTERVAL '15 minutes', TIMESTAMP '2024-03-15 10:47:30')"),
@@ -65,8 +54,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Counts the complete units of a date part from start to end; with two arguments, \
          subtracts an interval.",
         "SELECT date_sub('month', DATE '2024-01-20', DATE '2024-03-15')")
-        .properties(&[TakesDatePart])
-        .macros(&["date_sub(x, width) AS x - width"]),
+        .properties(&[TakesDatePart]),
     function("date_trunc(part, timestamp)",
         "Rounds down to the start of a date part such as 'month' or 'hour'; an interval is rounded \
          towards zero.",
@@ -77,33 +65,20 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT datesub('day', DATE '2024-03-01', DATE '2024-03-15')"),
     function("day(date)", "Returns the day of the month, from 1 to 31.",
         "SELECT day(DATE '2024-03-15')")
-        .aliases(&["dayofmonth"])
-        .macros(&[
-            "day(x) AS CAST(date_part('day', x) AS BIGINT)",
-            "dayofmonth(x) AS CAST(date_part('day', x) AS BIGINT)",
-        ]),
+        .aliases(&["dayofmonth"]),
     function("dayname(date)", "Returns the English name of the day of the week.",
-        "SELECT dayname(DATE '2024-03-15')")
-        .macros(&["dayname(x) AS to_char(x, '%A')"]),
+        "SELECT dayname(DATE '2024-03-15')"),
     function("dayofweek(date)", "Returns the day of the week, from 0 (Sunday) to 6.",
         "SELECT dayofweek(DATE '2024-03-17')")
-        .aliases(&["weekday"])
-        .macros(&[
-            "dayofweek(x) AS CAST(date_part('dow', x) AS BIGINT)",
-            "weekday(x) AS CAST(date_part('dow', x) AS BIGINT)",
-        ]),
+        .aliases(&["weekday"]),
     function("dayofyear(date)", "Returns the day of the year, from 1 to 366.",
-        "SELECT dayofyear(DATE '2024-03-15')")
-        .macros(&["dayofyear(x) AS CAST(date_part('doy', x) AS BIGINT)"]),
+        "SELECT dayofyear(DATE '2024-03-15')"),
     function("days_in_month(date)", "Returns the number of days in the month of a date.",
-        "SELECT days_in_month(DATE '2024-02-10')")
-        .macros(&["days_in_month(x) AS day(last_day(x))"]),
-    function("decade(date)", "Returns the year divided by 10.", "SELECT decade(DATE '2024-03-15')")
-        .macros(&["decade(x) AS CAST(date_part('year', x) AS BIGINT) // 10"]),
+        "SELECT days_in_month(DATE '2024-02-10')"),
+    function("decade(date)", "Returns the year divided by 10.", "SELECT decade(DATE '2024-03-15')"),
     function("epoch(timestamp)",
         "Returns the seconds since 1970-01-01, or the length of an interval in seconds.",
-        "SELECT epoch(TIMESTAMP '2024-03-15 10:47:30'), epoch(INTERVAL '1 hour')")
-        .macros(&["epoch(x) AS date_part('epoch', x)"]),
+        "SELECT epoch(TIMESTAMP '2024-03-15 10:47:30'), epoch(INTERVAL '1 hour')"),
     function("epoch_ms(value)",
         "Converts a timestamp to milliseconds since 1970-01-01, or milliseconds to a timestamp.",
         "SELECT epoch_ms(DATE '2024-03-15'), epoch_ms(1500)"),
@@ -114,99 +89,60 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Converts a timestamp to microseconds since 1970-01-01, or microseconds to a timestamp.",
         "SELECT epoch_us(DATE '2024-03-15'), epoch_us(1500000)"),
     function("era(date)", "Returns 1 for a date from the year 1 on, and 0 for an earlier one.",
-        "SELECT era(DATE '2024-03-15')")
-        .macros(&["era(x) AS CAST(year(x) > 0 AS BIGINT)"]),
+        "SELECT era(DATE '2024-03-15')"),
     function("from_unixtime(seconds [, zone])", "Converts seconds since 1970-01-01 to a timestamp.",
         "SELECT from_unixtime(1700000000)"),
     function("hour(timestamp)", "Returns the hour, from 0 to 23.",
-        "SELECT hour(TIMESTAMP '2024-03-15 10:47:30')")
-        .macros(&["hour(x) AS CAST(date_part('hour', x) AS BIGINT)"]),
+        "SELECT hour(TIMESTAMP '2024-03-15 10:47:30')"),
     function("isodow(date)", "Returns the ISO day of the week, from 1 (Monday) to 7.",
-        "SELECT isodow(DATE '2024-03-17')")
-        .macros(&["isodow(x) AS CAST(date_part('dow', x) + 6 AS BIGINT) % 7 + 1"]),
+        "SELECT isodow(DATE '2024-03-17')"),
     function("isoyear(date)", "Returns the year to which the ISO week of a date belongs.",
-        "SELECT isoyear(DATE '2024-12-31')")
-        .macros(&["isoyear(x) AS CAST(date_part('isoyear', x) AS BIGINT)"]),
+        "SELECT isoyear(DATE '2024-12-31')"),
     function("julian(timestamp)", "Returns the Julian day, with the fraction since midnight.",
-        "SELECT julian(TIMESTAMP '2024-03-15 12:00')")
-        .macros(&["julian(x) AS swath_julian(x)"]),
+        "SELECT julian(TIMESTAMP '2024-03-15 12:00')"),
     function("last_day(date)", "Returns the last date of the month.",
-        "SELECT last_day(DATE '2024-02-10')")
-        .macros(&[
-            "last_day(x) AS CAST(date_trunc('month', x) + INTERVAL '1 month' - INTERVAL '1 day' \
-             AS DATE)",
-        ]),
+        "SELECT last_day(DATE '2024-02-10')"),
     function("make_date(year, month, day) or make_date(days)",
         "Builds a date from its parts, or from days since 1970-01-01.",
-        "SELECT make_date(2024, 3, 15)")
-        .macros(&["make_date(n) AS DATE '1970-01-01' + n"]),
+        "SELECT make_date(2024, 3, 15)"),
     function("make_time(hour, minute, second)", "Builds a time of day from its parts.",
         "SELECT make_time(10, 47, 30)"),
     function("make_timestamp(year, month, day, hour, minute, second) or \
               make_timestamp(microseconds)",
         "Builds a timestamp from its parts, or from microseconds since 1970-01-01.",
-        "SELECT make_timestamp(2024, 3, 15, 10, 47, 30.5)")
-        .macros(&["make_timestamp(micros) AS epoch_us(CAST(micros AS BIGINT))"]),
+        "SELECT make_timestamp(2024, 3, 15, 10, 47, 30.5)"),
     function("make_timestamp_ms(milliseconds)",
         "Builds a timestamp from milliseconds since 1970-01-01.",
-        "SELECT make_timestamp_ms(1700000000000)")
-        .macros(&["make_timestamp_ms(n) AS epoch_ms(CAST(n AS BIGINT))"]),
+        "SELECT make_timestamp_ms(1700000000000)"),
     function("make_timestamp_ns(nanoseconds)",
         "Builds a timestamp from nanoseconds since 1970-01-01.",
-        "SELECT make_timestamp_ns(1700000000123456789)")
-        .macros(&["make_timestamp_ns(n) AS epoch_ns(CAST(n AS BIGINT))"]),
+        "SELECT make_timestamp_ns(1700000000123456789)"),
     function("make_timestamptz(year, month, day, hour, minute, second [, zone]) or \
               make_timestamptz(microseconds)",
         "Builds a TIMESTAMPTZ from a local time in a zone (default: the session's), or from \
          microseconds since 1970-01-01.",
-        "SELECT make_timestamptz(2024, 3, 15, 10, 47, 30.5, 'Asia/Tokyo')")
-        .macros(&[
-            "make_timestamptz(micros) AS at_time_zone(make_timestamp(micros), 'UTC')",
-            "make_timestamptz(y, mo, d, h, mi, s) AS CAST(make_timestamp(y, mo, d, h, mi, s) AS \
-             TIMESTAMPTZ(6))",
-            "make_timestamptz(y, mo, d, h, mi, s, zone) AS at_time_zone(make_timestamp(y, mo, d, \
-             h, mi, s), zone)",
-        ]),
+        "SELECT make_timestamptz(2024, 3, 15, 10, 47, 30.5, 'Asia/Tokyo')"),
     function("microsecond(timestamp)", "Returns the seconds and their fraction, in microseconds.",
-        "SELECT microsecond(TIMESTAMP '2024-03-15 10:47:30.5')")
-        .macros(&["microsecond(x) AS CAST(date_part('microsecond', x) AS BIGINT)"]),
+        "SELECT microsecond(TIMESTAMP '2024-03-15 10:47:30.5')"),
     function("millennium(date)", "Returns the millennium; 2001 to 3000 is 3.",
-        "SELECT millennium(DATE '2024-03-15')")
-        .macros(&[
-            "millennium(x) AS (year(x) + CASE WHEN typeof(x) = 'INTERVAL' THEN 0 ELSE 999 END) // \
-             1000",
-        ]),
+        "SELECT millennium(DATE '2024-03-15')"),
     function("millisecond(timestamp)", "Returns the seconds and their fraction, in milliseconds.",
-        "SELECT millisecond(TIMESTAMP '2024-03-15 10:47:30.5')")
-        .macros(&["millisecond(x) AS CAST(date_part('millisecond', x) AS BIGINT)"]),
+        "SELECT millisecond(TIMESTAMP '2024-03-15 10:47:30.5')"),
     function("minute(timestamp)", "Returns the minute, from 0 to 59.",
-        "SELECT minute(TIMESTAMP '2024-03-15 10:47:30')")
-        .macros(&["minute(x) AS CAST(date_part('minute', x) AS BIGINT)"]),
-    function("month(date)", "Returns the month, from 1 to 12.", "SELECT month(DATE '2024-03-15')")
-        .macros(&["month(x) AS CAST(date_part('month', x) AS BIGINT)"]),
+        "SELECT minute(TIMESTAMP '2024-03-15 10:47:30')"),
+    function("month(date)", "Returns the month, from 1 to 12.", "SELECT month(DATE '2024-03-15')"),
     function("monthname(date)", "Returns the English name of the month.",
-        "SELECT monthname(DATE '2024-03-15')")
-        .macros(&["monthname(x) AS to_char(x, '%B')"]),
+        "SELECT monthname(DATE '2024-03-15')"),
     function("nanosecond(timestamp)", "Returns the seconds and their fraction, in nanoseconds.",
-        "SELECT nanosecond(TIMESTAMP '2024-03-15 10:47:30.5')")
-        .macros(&["nanosecond(x) AS date_part('nanosecond', x)"]),
+        "SELECT nanosecond(TIMESTAMP '2024-03-15 10:47:30.5')"),
     function("now()", "Returns the timestamp at which the statement started.", "SELECT now()")
-        .aliases(&["current_timestamp", "get_current_timestamp", "transaction_timestamp"])
-        .macros(&["get_current_timestamp() AS now()", "transaction_timestamp() AS now()"]),
+        .aliases(&["current_timestamp", "get_current_timestamp", "transaction_timestamp"]),
     function("quarter(date)", "Returns the quarter, from 1 to 4.",
-        "SELECT quarter(DATE '2024-03-15')")
-        .macros(&["quarter(x) AS CAST(date_part('quarter', x) AS BIGINT)"]),
+        "SELECT quarter(DATE '2024-03-15')"),
     function("second(timestamp)", "Returns the second, from 0 to 59, without its fraction.",
-        "SELECT second(TIMESTAMP '2024-03-15 10:47:30')")
-        .macros(&["second(x) AS CAST(floor(CAST(date_part('second', x) AS DOUBLE)) AS BIGINT)"]),
+        "SELECT second(TIMESTAMP '2024-03-15 10:47:30')"),
     function("strftime(timestamp, format)", "Formats a date or timestamp with % specifiers.",
-        "SELECT strftime(DATE '2024-03-15', '%d/%m/%Y')")
-        .macros(&[
-            "strftime_value(x, format) AS swath_strftime(x, replace(replace(format, '%f', \
-             '%6f'), '%g', '%3f'))",
-            "strftime(a, b) AS swath_by_type(b, 'datetime', strftime_value(b, a), \
-             strftime_value(a, b))",
-        ]),
+        "SELECT strftime(DATE '2024-03-15', '%d/%m/%Y')"),
     // `%Z` takes names of the time zone database, and offsets. Abbreviations such as PST, which
     // DuckDB accepts, are ambiguous.
     function("strptime(string, format)",
@@ -217,32 +153,16 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Rounds down to a multiple of an interval. Weeks start on Monday and months count from \
          January 2000, unless start gives an origin, an INTERVAL to shift by, or a \
          time zone whose local days are used.",
-        "SELECT time_bucket(INTERVAL '1 week', TIMESTAMP '2024-03-15 10:47:30')")
-        .macros(&[
-            "time_bucket(width, x) AS date_bin(width, x, CASE WHEN date_part('month', width) = 0 \
-             AND date_part('year', width) = 0 THEN swath_by_type(x, 'timestamptz', \
-             TIMESTAMPTZ '2000-01-03 00:00:00+00', TIMESTAMP '2000-01-03') ELSE swath_by_type(x, \
-             'timestamptz', TIMESTAMPTZ '2000-01-01 00:00:00+00', TIMESTAMP '2000-01-01') END)",
-            "time_bucket(width, x, origin) AS swath_by_type(origin, 'interval', \
-             time_bucket(width, x - origin) + origin, \
-             swath_by_type(x, 'timestamptz', swath_by_type(origin, 'string column', \
-             time_bucket_in_zone(width, x, origin), date_bin(width, x, origin)), \
-             date_bin(width, x, CAST(origin AS TIMESTAMP))))",
-            "time_bucket_in_zone(width, x, zone) AS swath_zoned_bucket(width, x, zone)",
-        ]),
+        "SELECT time_bucket(INTERVAL '1 week', TIMESTAMP '2024-03-15 10:47:30')"),
     function("timezone(zone, timestamp) or timezone(timestamp)",
         "Works like AT TIME ZONE; with one argument, returns the offset from UTC in seconds.",
-        "SELECT timezone('Asia/Tokyo', TIMESTAMPTZ '2024-03-15 12:00:00+00'), timezone(now())")
-        .macros(&["timezone(zone, x) AS at_time_zone(x, zone)", "timezone(x) AS swath_timezone(x)"]),
+        "SELECT timezone('Asia/Tokyo', TIMESTAMPTZ '2024-03-15 12:00:00+00'), timezone(now())"),
     function("timezone_hour(timestamp)", "Returns the whole hours of the offset from UTC.",
-        "SELECT timezone_hour(now())")
-        .macros(&["timezone_hour(x) AS timezone(x) // 3600"]),
+        "SELECT timezone_hour(now())"),
     function("timezone_minute(timestamp)",
         "Returns the minutes of the offset from UTC, without its whole hours.",
-        "SELECT timezone_minute(now())")
-        .macros(&["timezone_minute(x) AS timezone(x) % 3600 // 60"]),
-    function("to_centuries(n)", "Returns an interval of n centuries.", "SELECT to_centuries(2)")
-        .macros(&["to_centuries(n) AS INTERVAL '100 years' * n"]),
+        "SELECT timezone_minute(now())"),
+    function("to_centuries(n)", "Returns an interval of n centuries.", "SELECT to_centuries(2)"),
     function("to_char(timestamp, format)",
         "Formats a date or time with % specifiers, or a literal such as 'YYYY-MM-DD'.",
         "SELECT to_char(DATE '2024-03-15', 'DD.MM.YYYY')"),
@@ -250,30 +170,21 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Converts a value to a date, trying each format in turn.",
         "SELECT to_date('15.03.2024', '%d.%m.%Y')")
         .properties(&[Expensive, ReadsString, TakesScalars]),
-    function("to_days(n)", "Returns an interval of n days.", "SELECT to_days(3)")
-        .macros(&["to_days(n) AS INTERVAL '1 day' * n"]),
-    function("to_decades(n)", "Returns an interval of n decades.", "SELECT to_decades(2)")
-        .macros(&["to_decades(n) AS INTERVAL '10 years' * n"]),
-    function("to_hours(n)", "Returns an interval of n hours.", "SELECT to_hours(3)")
-        .macros(&["to_hours(n) AS INTERVAL '1 hour' * n"]),
+    function("to_days(n)", "Returns an interval of n days.", "SELECT to_days(3)"),
+    function("to_decades(n)", "Returns an interval of n decades.", "SELECT to_decades(2)"),
+    function("to_hours(n)", "Returns an interval of n hours.", "SELECT to_hours(3)"),
     function("to_local_time(timestamp)",
         "Drops the time zone of a timestamp and keeps its local date and time.",
         "SELECT to_local_time(TIMESTAMPTZ '2024-03-15 12:00:00+00')"),
     function("to_microseconds(n)", "Returns an interval of n microseconds.",
         "SELECT to_microseconds(1500)"),
-    function("to_millennia(n)", "Returns an interval of n millennia.", "SELECT to_millennia(2)")
-        .macros(&["to_millennia(n) AS INTERVAL '1000 years' * n"]),
+    function("to_millennia(n)", "Returns an interval of n millennia.", "SELECT to_millennia(2)"),
     function("to_milliseconds(n)", "Returns an interval of n milliseconds.",
-        "SELECT to_milliseconds(1500)")
-        .macros(&["to_milliseconds(n) AS INTERVAL '1 millisecond' * n"]),
-    function("to_minutes(n)", "Returns an interval of n minutes.", "SELECT to_minutes(90)")
-        .macros(&["to_minutes(n) AS INTERVAL '1 minute' * n"]),
-    function("to_months(n)", "Returns an interval of n months.", "SELECT to_months(3)")
-        .macros(&["to_months(n) AS INTERVAL '1 month' * n"]),
-    function("to_quarters(n)", "Returns an interval of n quarters.", "SELECT to_quarters(5)")
-        .macros(&["to_quarters(n) AS INTERVAL '3 months' * n"]),
-    function("to_seconds(n)", "Returns an interval of n seconds.", "SELECT to_seconds(90)")
-        .macros(&["to_seconds(n) AS INTERVAL '1 second' * n"]),
+        "SELECT to_milliseconds(1500)"),
+    function("to_minutes(n)", "Returns an interval of n minutes.", "SELECT to_minutes(90)"),
+    function("to_months(n)", "Returns an interval of n months.", "SELECT to_months(3)"),
+    function("to_quarters(n)", "Returns an interval of n quarters.", "SELECT to_quarters(5)"),
+    function("to_seconds(n)", "Returns an interval of n seconds.", "SELECT to_seconds(90)"),
     function("to_time(value [, format, ...])",
         "Converts a value to a time of day, trying each format in turn.",
         "SELECT to_time('10h47', '%Hh%M')")
@@ -302,28 +213,18 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Converts a timestamp or string to seconds since 1970-01-01, as an integer.",
         "SELECT to_unixtime(TIMESTAMP '2024-03-15 10:47:30')")
         .properties(&[Expensive, ReadsString, TakesScalars]),
-    function("to_weeks(n)", "Returns an interval of n weeks.", "SELECT to_weeks(2)")
-        .macros(&["to_weeks(n) AS INTERVAL '7 days' * n"]),
-    function("to_years(n)", "Returns an interval of n years.", "SELECT to_years(2)")
-        .macros(&["to_years(n) AS INTERVAL '1 year' * n"]),
+    function("to_weeks(n)", "Returns an interval of n weeks.", "SELECT to_weeks(2)"),
+    function("to_years(n)", "Returns an interval of n years.", "SELECT to_years(2)"),
     function("try_strptime(string, format)",
         "Parses a timestamp as strptime does, but returns NULL if no format matches.",
         "SELECT try_strptime('n/a', ['%d/%m/%Y', '%Y-%m-%d'])")
         .properties(&[ReadsString]),
     function("week(date)", "Returns the ISO week number, from 1 to 53.",
         "SELECT week(DATE '2024-03-15')")
-        .aliases(&["weekofyear"])
-        .macros(&[
-            "week(x) AS CAST(date_part('week', x) AS BIGINT)",
-            "weekofyear(x) AS CAST(date_part('week', x) AS BIGINT)",
-        ]),
-    function("year(date)", "Returns the year.", "SELECT year(DATE '2024-03-15')")
-        .macros(&["year(x) AS CAST(date_part('year', x) AS BIGINT)"]),
+        .aliases(&["weekofyear"]),
+    function("year(date)", "Returns the year.", "SELECT year(DATE '2024-03-15')"),
     function("yearweek(date)", "Returns the ISO year and week as one integer, YYYYWW.",
-        "SELECT yearweek(DATE '2024-03-15')")
-        .macros(&[
-            "yearweek(x) AS CAST(date_part('isoyear', x) * 100 + date_part('week', x) AS BIGINT)",
-        ]),
+        "SELECT yearweek(DATE '2024-03-15')"),
     unlisted("swath_checked_format").properties(&[HiddenInExplain]),
     unlisted("swath_date_diff"),
     unlisted("swath_date_sub"),

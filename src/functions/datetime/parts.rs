@@ -24,6 +24,26 @@ use crate::array_function::array_udf;
 use crate::errors::{quote_value, wrong_argument_type};
 use crate::polymorphic_function::polymorphic_udf;
 
+/// The parts that the kernel of `date_part` extracts.
+pub const KERNEL_PARTS: [&str; 16] = [
+    "year",
+    "quarter",
+    "month",
+    "week",
+    "day",
+    "hour",
+    "minute",
+    "second",
+    "millisecond",
+    "microsecond",
+    "nanosecond",
+    "dow",
+    "isodow",
+    "doy",
+    "isoyear",
+    "epoch",
+];
+
 /// `swath_date_part_name(part, valid)` returns the canonical name of a date part, or an error if it
 /// is not in `valid`, a comma-separated list.
 pub const PART_NAME: &str = "swath_date_part_name";

@@ -25,15 +25,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("json_array_length(json [, path])",
         "Counts the elements of a JSON array; returns 0 for any other JSON value.",
         "SELECT json_array_length('[1, 2, 3]')")
-        .properties(&[Expensive])
-        .macros(&[
-            "json_array_length(x) AS CASE WHEN ltrim(CAST(x AS VARCHAR)) LIKE '[%' THEN \
-             CAST(json_length(CAST(x AS VARCHAR)) AS BIGINT) WHEN json_type(x) = 'ARRAY' THEN \
-             CAST(json_length(CAST(x AS VARCHAR)) AS BIGINT) WHEN x IS NOT NULL THEN 0 END",
-            "json_array_length(x, p) AS swath_by_type(p, 'list', \
-             list_transform(swath_json_extract(swath_json_of(x), p), e -> json_array_length(e)), \
-             json_array_length(swath_json_extract(swath_json_of(x), p)))",
-        ]),
+        .properties(&[Expensive]),
     function("json_as_text(json, key, ...)",
         "Returns the value at a path of keys and 0-based indexes as an unquoted string.",
         r#"SELECT json_as_text('{"a": ["x", "y"]}', 'a', 1)"#)
@@ -90,25 +82,13 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[Expensive]),
     function("json_group_array(x)", "Aggregates values into a JSON array.",
         "SELECT json_group_array(x) FROM (VALUES (1), (2)) t(x)")
-        .properties(&[Expensive])
-        .macros(&[
-            "json_group_array(x) AS swath_json('[' || string_agg(coalesce(to_json(x), 'null'), \
-             ',') || ']')",
-        ]),
+        .properties(&[Expensive]),
     function("json_group_object(key, value)", "Aggregates keys and values into a JSON object.",
         "SELECT json_group_object(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
-        .properties(&[Expensive])
-        .macros(&[
-            "json_group_object(k, v) AS swath_json('{' || string_agg(concat(to_json(CAST(k AS \
-             VARCHAR)), ':', coalesce(to_json(v), 'null')), ',') || '}')",
-        ]),
+        .properties(&[Expensive]),
     function("json_group_structure(json)",
         "Aggregates JSON values into the structure that fits all of them.",
-        r#"SELECT json_group_structure(j) FROM (VALUES ('{"a": 1}'), ('{"b": true}')) t(j)"#)
-        .macros(&[
-            "json_group_structure(x) AS \
-             json_get_json(json_structure(json_group_array(json(x))), 0)",
-        ]),
+        r#"SELECT json_group_structure(j) FROM (VALUES ('{"a": 1}'), ('{"b": true}')) t(j)"#),
     function("json_insert(json, path, value)",
         "Adds a JSON value at a path that has none.",
         "SELECT json_insert('[1]', '$[#]', '2')")
@@ -169,10 +149,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[Expensive]),
     function("json_valid(string)", "Tests whether a string is valid JSON.",
         r#"SELECT json_valid('{"a": }')"#)
-        .properties(&[Expensive])
-        .macros(&[
-            "json_valid(x) AS CASE WHEN x IS NOT NULL THEN TRY_CAST(x AS JSON) IS NOT NULL END",
-        ]),
+        .properties(&[Expensive]),
     function("json_value(json, path)",
         "Returns the scalar at a path as JSON, or NULL for an array or object.",
         r#"SELECT json_value('{"a": [1, 2]}', '$.a[#-1]')"#),
@@ -180,11 +157,6 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Converts a value, including lists and structs, to JSON.",
         "SELECT to_json({'a': [1, 2]})")
         .aliases(&["array_to_json", "json_quote", "row_to_json"])
-        .macros(&[
-            "array_to_json(x) AS to_json(x)",
-            "json_quote(x) AS to_json(x)",
-            "row_to_json(x) AS to_json(x)",
-        ])
         .properties(&[ReturnsJson]),
     unlisted("swath_complete_json").properties(&[HiddenInExplain]),
     unlisted("swath_embed_json").properties(&[ReturnsJson]),

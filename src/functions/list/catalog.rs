@@ -20,8 +20,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[TakesLambda]),
     function("array_any_value(list)", "Returns the first element that is not NULL.",
         "SELECT array_any_value([NULL, 2, 3])")
-        .aliases(&["list_any_value"])
-        .macros(&["list_any_value(x) AS array_element(array_filter(x, v -> v IS NOT NULL), 1)"]).properties(&[PicksItem]),
+        .aliases(&["list_any_value"]).properties(&[PicksItem]),
     function("array_append(list, element)", "Adds an element at the end.",
         "SELECT array_append([1, 2], 3)")
         .generic(&[List, Item])
@@ -62,11 +61,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["list_distance"]),
     function("array_distinct(list)", "Removes duplicates and NULLs.",
         "SELECT array_distinct([1, 1, NULL, 2])")
-        .aliases(&["list_distinct"])
-        .macros(&[
-            "list_distinct(x) AS array_filter(array_union(x, x[1:0]), v -> v IS NOT NULL)",
-            "array_distinct(x) AS array_filter(array_union(x, x[1:0]), v -> v IS NOT NULL)",
-        ]),
+        .aliases(&["list_distinct"]),
     function("array_element(list, index)",
         "Returns list[index]; indexes start at 1, and negative ones count from the end.",
         "SELECT array_element([10, 20, 30], -1)")
@@ -83,11 +78,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("array_filter(list, x -> condition)", "Keeps the elements that satisfy a condition.",
         "SELECT array_filter([1, 2, 3], x -> x > 1)")
         .aliases(&["filter", "list_filter"])
-        .properties(&[PicksValue, TakesLambda])
-        .macros(&[
-            "list_filter(x, f) AS array_filter(x, f)",
-            "filter(x, f) AS array_filter(x, f)",
-        ]),
+        .properties(&[PicksValue, TakesLambda]),
     function("array_first(list, x -> condition)",
         "Returns the first element that satisfies a condition.",
         "SELECT array_first([1, 2, 3], x -> x > 1)")
@@ -132,16 +123,14 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["list_mad"]),
     function("array_max(list)", "Returns the largest element.", "SELECT array_max([1, 3, 2])")
         .aliases(&["list_max"])
-        .properties(&[SortsItems, PicksItem])
-        .macros(&["list_max(x) AS array_max(x)"]),
+        .properties(&[SortsItems, PicksItem]),
     function("array_median(list)", "Returns the median of the elements.",
         "SELECT array_median([1, 2, 3, 10])")
         .aliases(&["list_median"])
         .properties(&[PicksItem, ComparesArguments]),
     function("array_min(list)", "Returns the smallest element.", "SELECT array_min([2, 1, 3])")
         .aliases(&["list_min"])
-        .properties(&[SortsItems, PicksItem])
-        .macros(&["list_min(x) AS array_min(x)"]),
+        .properties(&[SortsItems, PicksItem]),
     function("array_mode(list)", "Returns the most frequent element.",
         "SELECT array_mode([1, 2, 2])")
         .aliases(&["list_mode"])
@@ -233,13 +222,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[PicksValue]),
     function("array_reverse_sort(list [, nulls])", "Sorts a list in descending order, with NULLs last unless `nulls` is 'NULLS FIRST'.",
         "SELECT array_reverse_sort([1, NULL, 3])")
-        .aliases(&["list_reverse_sort"])
-        .macros(&[
-            "list_reverse_sort(x) AS array_sort(x, 'DESC', 'NULLS LAST')",
-            "array_reverse_sort(x) AS array_sort(x, 'DESC', 'NULLS LAST')",
-            "list_reverse_sort(x, placement) AS array_sort(x, 'DESC', placement)",
-            "array_reverse_sort(x, placement) AS array_sort(x, 'DESC', placement)",
-        ]),
+        .aliases(&["list_reverse_sort"]),
     function("array_scale(list, factor)", "Multiplies each element by a number.",
         "SELECT array_scale([1, 2], 10)")
         .aliases(&["list_scale"]),
@@ -258,17 +241,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Sorts a list, by default with 'ASC' and 'NULLS LAST'.",
         "SELECT array_sort([3, NULL, 1]), array_sort([1, 2], 'DESC')")
         .aliases(&["list_sort"])
-        .properties(&[SortsItems, PicksValue])
-        .macros(&[
-            "list_sort(x) AS array_sort(x, 'ASC', 'NULLS LAST')",
-            "array_sort(x) AS array_sort(x, 'ASC', 'NULLS LAST')",
-            "list_sort(x, direction) AS array_sort(x, direction, 'NULLS LAST')",
-            "array_sort(x, direction) AS array_sort(x, direction, 'NULLS LAST')",
-        ]),
+        .properties(&[SortsItems, PicksValue]),
     function("array_stddev(list)", "Returns the sample standard deviation of the elements.",
         "SELECT array_stddev([1, 2, 3])")
-        .aliases(&["list_stddev", "list_stddev_samp"])
-        .macros(&["list_stddev_samp(x) AS list_stddev(x)"]),
+        .aliases(&["list_stddev", "list_stddev_samp"]),
     function("array_stddev_pop(list)", "Returns the population standard deviation of the elements.",
         "SELECT array_stddev_pop([1, 3])")
         .aliases(&["list_stddev_pop"]),
@@ -287,12 +263,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Applies a lambda to each element; a second lambda parameter receives the 1-based index.",
         "SELECT array_transform([10, 20], (x, i) -> x + i)")
         .aliases(&["apply", "array_apply", "list_apply", "list_transform"])
-        .properties(&[TakesLambda])
-        .macros(&[
-            "list_apply(x, f) AS list_transform(x, f)",
-            "array_apply(x, f) AS list_transform(x, f)",
-            "apply(x, f) AS list_transform(x, f)",
-        ]),
+        .properties(&[TakesLambda]),
     function("array_union(a, b)", "Returns the distinct elements that are in either list.",
         "SELECT array_union([1, 2], [2, 3])")
         .generic(&[List])
@@ -320,11 +291,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT flatten([[1, 2], [3]]), flatten([[[1]], [[2]]])"),
     function("generate_subscripts(list, dimension)",
         "Returns one row per index of a list, starting at 1.",
-        "SELECT generate_subscripts([7, 8], 1)")
-        .macros(&[
-            "generate_subscripts(x, dimension) AS unnest(generate_series(1, array_length(x, \
-             dimension)))",
-        ]),
+        "SELECT generate_subscripts([7, 8], 1)"),
     function("inner_product(a, b)", "Returns the dot product of two vectors.",
         "SELECT inner_product([1, 2], [3, 4])")
         .aliases(&["dot_product"]),
@@ -332,15 +299,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Applies an aggregate that has a list_ function, such as 'sum', 'median' or 'count', to \
          the elements.",
         "SELECT list_aggregate([1, 2, 3], 'sum')")
-        .aliases(&["aggregate", "array_aggr", "array_aggregate", "list_aggr"])
-        .macros(&[
-            "aggregate(x, f) AS list_aggregate(x, f)",
-            "aggregate(x, f, argument) AS list_aggregate(x, f, argument)",
-        ]),
+        .aliases(&["aggregate", "array_aggr", "array_aggregate", "list_aggr"]),
     function("list_approx_count_distinct(list)",
         "Counts the distinct elements that are not NULL; the count is exact.",
-        "SELECT list_approx_count_distinct([1, 1, 2])")
-        .macros(&["list_approx_count_distinct(x) AS CAST(list_unique(x) AS BIGINT)"]),
+        "SELECT list_approx_count_distinct([1, 1, 2])"),
     function("list_cosine_distance(a, b)", "Returns 1 minus the cosine similarity of two vectors.",
         "SELECT list_cosine_distance([1, 0], [3, 4])")
         .aliases(&["array_cosine_distance"]),
@@ -349,13 +311,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT list_cosine_similarity([1, 0], [3, 4])")
         .aliases(&["array_cosine_similarity"]),
     function("list_count(list)", "Counts the elements that are not NULL.",
-        "SELECT list_count([1, NULL, 3])")
-        .macros(&["list_count(x) AS array_length(array_filter(x, v -> v IS NOT NULL))"]),
+        "SELECT list_count([1, NULL, 3])"),
     function("list_first(list [, x -> condition])",
         "Returns the first element, or the first that satisfies a condition.",
         "SELECT list_first([10, 20])")
-        .properties(&[TakesLambda])
-        .macros(&["list_first(x) AS x[1]"]),
+        .properties(&[TakesLambda]),
     function("list_grade_up(list [, direction [, nulls]])",
         "Returns the 1-based indexes that sort a list, by default with 'ASC' and 'NULLS LAST'.",
         "SELECT list_grade_up([30, 10, 20])")
@@ -365,8 +325,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns the dot product of two vectors; a NULL element is an error.",
         "SELECT list_inner_product([1, 2], [3, 4])")
         .aliases(&["array_dot_product", "array_inner_product", "list_dot_product"]),
-    function("list_last(list)", "Returns the last element.", "SELECT list_last([10, 20])")
-        .macros(&["list_last(x) AS x[-1]"]),
+    function("list_last(list)", "Returns the last element.", "SELECT list_last([10, 20])"),
     function("list_negative_inner_product(a, b)", "Returns the negated dot product of two vectors.",
         "SELECT list_negative_inner_product([1, 2], [3, 4])")
         .aliases(&[
@@ -380,19 +339,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["array_select"]).properties(&[PicksValue]),
     function("list_string_agg(list [, separator])",
         "Joins the elements with a separator, which is a comma by default.",
-        "SELECT list_string_agg(['a', 'b'])")
-        .macros(&[
-            "list_string_agg(x) AS list_string_agg(x, ',')",
-            "list_string_agg(x, separator) AS CASE WHEN list_count(x) > 0 THEN \
-             array_to_string(x, separator) END",
-        ]),
+        "SELECT list_string_agg(['a', 'b'])"),
     function("list_unique(list)", "Counts the distinct elements that are not NULL.",
         "SELECT list_unique([1, 1, NULL, 2])")
-        .aliases(&["array_unique"])
-        .macros(&[
-            "array_unique(x) AS list_unique(x)",
-            "list_unique(x) AS array_length(array_filter(array_union(x, x[1:0]), v -> v IS NOT NULL))",
-        ]),
+        .aliases(&["array_unique"]),
     function("list_where(list, mask)", "Keeps the elements for which a list of booleans is true.",
         "SELECT list_where([10, 20, 30], [true, false, true])")
         .aliases(&["array_where"]).properties(&[PicksValue]),

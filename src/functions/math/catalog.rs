@@ -1,6 +1,6 @@
 //! Registry entries for the math functions, in alphabetical order.
 
-use crate::registry::Property::{HiddenInExplain, Replaceable};
+use crate::registry::Property::HiddenInExplain;
 use crate::registry::{Entry, function, unlisted};
 
 #[rustfmt::skip]
@@ -24,28 +24,20 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("cot(x)", "Returns the cotangent of an angle in radians.", "SELECT cot(1)"),
     function("decimal_div(a, b)",
         "Divides a by b with 20 decimal places, or as DOUBLE if one is a floating-point number.",
-        "SELECT decimal_div(10.00, 3)")
-        .properties(&[Replaceable]),
+        "SELECT decimal_div(10.00, 3)"),
     function("degrees(x)", "Converts radians to degrees.", "SELECT degrees(pi())"),
     function("even(x)", "Rounds away from zero to an even number.", "SELECT even(2.1)"),
     function("exp(x)", "Raises e to the power of x.", "SELECT exp(1)"),
     function("factorial(n)", "Multiplies the integers from 1 to n.", "SELECT factorial(5)"),
-    function("fdiv(a, b)", "Divides a by b as DOUBLE and rounds down.", "SELECT fdiv(-7, 2)")
-        .macros(&["fdiv(a, b) AS floor(CAST(a AS DOUBLE) / CAST(b AS DOUBLE))"]),
+    function("fdiv(a, b)", "Divides a by b as DOUBLE and rounds down.", "SELECT fdiv(-7, 2)"),
     function("floor(x)", "Rounds toward negative infinity.", "SELECT floor(-9.2)"),
     function("fmod(a, b)", "Returns the remainder of a / b as DOUBLE, with the sign of b.",
-        "SELECT fmod(-7, 2)")
-        .macros(&[
-            "fmod_signed(rest, b) AS CASE WHEN rest <> 0 AND (rest < 0) <> (b < 0) THEN rest + b \
-             ELSE rest END",
-            "fmod(a, b) AS fmod_signed(CAST(a AS DOUBLE) % CAST(b AS DOUBLE), CAST(b AS DOUBLE))",
-        ]),
+        "SELECT fmod(-7, 2)"),
     function("gamma(x)", "Returns the gamma function, which is (x - 1)! for a positive integer.",
         "SELECT gamma(5.5)"),
     function("gcd(a, b)", "Returns the greatest common divisor of two integers.",
         "SELECT gcd(12, 18)")
-        .aliases(&["greatest_common_divisor"])
-        .macros(&["greatest_common_divisor(a, b) AS gcd(a, b)"]),
+        .aliases(&["greatest_common_divisor"]),
     function("isfinite(x)",
         "Tests whether a number, date or timestamp is neither infinite nor NaN.",
         "SELECT isfinite(1.5::DOUBLE)"),
@@ -55,8 +47,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("isnan(x)", "Tests whether a number is NaN.", "SELECT isnan('nan'::DOUBLE)"),
     function("iszero(x)", "Tests whether a number is zero, of either sign.", "SELECT iszero(0.0)"),
     function("lcm(a, b)", "Returns the least common multiple of two integers.", "SELECT lcm(4, 6)")
-        .aliases(&["least_common_multiple"])
-        .macros(&["least_common_multiple(a, b) AS lcm(a, b)"]),
+        .aliases(&["least_common_multiple"]),
     function("lgamma(x)",
         "Returns the natural logarithm of the absolute value of the gamma function.",
         "SELECT lgamma(1000)"),
@@ -66,8 +57,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("log10(x)", "Returns the base-10 logarithm.", "SELECT log10(1000)"),
     function("log2(x)", "Returns the base-2 logarithm.", "SELECT log2(8)"),
     function("mod(a, b)", "Returns the remainder of a / b, with the sign of a; the same as a % b.",
-        "SELECT mod(-7, 2)")
-        .macros(&["mod(a, b) AS a % b"]),
+        "SELECT mod(-7, 2)"),
     function("nanvl(x, fallback)", "Returns x, or the fallback if x is NaN.",
         "SELECT nanvl('nan'::DOUBLE, 0)"),
     function("nextafter(x, y)", "Returns the floating-point number next to x in the direction of y.",
@@ -86,19 +76,14 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT round(2.345, 2), round(1250, -2)"),
     function("round_even(x, decimals)", "Rounds half to even, also known as banker's rounding.",
         "SELECT round_even(2.345, 2), round_even(2.355, 2)")
-        .aliases(&["roundbankers"])
-        .macros(&[
-            "round_even(x, n) AS round(swath_break_ties(x, n), n)",
-            "roundbankers(x, n) AS round_even(x, n)",
-        ]),
+        .aliases(&["roundbankers"]),
     function("seeded_random(seed, n)",
         "Returns the nth value of a repeatable random sequence, from 0 up to but excluding 1.",
         "SELECT seeded_random(42, 1)"),
     function("shift_left(integer, bits)", "Shifts the bits of an integer to the left.",
         "SELECT shift_left(1, 4)"),
     function("sign(x)", "Returns -1, 0 or 1 as BIGINT for a negative, zero or positive number.",
-        "SELECT sign(-2.5)")
-        .macros(&["sign(x) AS CAST(signum(CAST(x AS DOUBLE)) AS BIGINT)"]),
+        "SELECT sign(-2.5)"),
     function("signbit(x)", "Tests whether a number is negative or a negative zero.",
         "SELECT signbit('-0'::DOUBLE)"),
     function("signum(x)",
@@ -110,8 +95,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("tan(x)", "Returns the tangent of an angle in radians.", "SELECT tan(1)"),
     function("tanh(x)", "Returns the hyperbolic tangent.", "SELECT tanh(1)"),
     function("trunc(x [, decimals])", "Rounds toward zero.", "SELECT trunc(-2.789, 1)"),
-    function("xor(a, b)", "Returns the bitwise exclusive OR of two integers.", "SELECT xor(5, 3)")
-        .macros(&["xor(a, b) AS (a | b) - (a & b)"]),
+    function("xor(a, b)", "Returns the bitwise exclusive OR of two integers.", "SELECT xor(5, 3)"),
     unlisted("swath_decimal_38").properties(&[HiddenInExplain]),
     unlisted("swath_one_nan").properties(&[HiddenInExplain]),
     unlisted("swath_whole").properties(&[HiddenInExplain]),

@@ -11,16 +11,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns the Unicode code point of the first character; for an empty string, ascii returns \
          0 and its aliases -1.",
         "SELECT ascii('é')")
-        .aliases(&["unicode", "ord"])
-        .macros(&[
-            "unicode(x) AS CASE WHEN CAST(x AS VARCHAR) = '' THEN CAST(-1 AS INTEGER) ELSE \
-             ascii(x) END",
-            "ord(x) AS unicode(x)",
-        ]),
+        .aliases(&["unicode", "ord"]),
     function("bar(x, low, high [, width])",
         "Draws x as a bar that is empty at low and has the full width (default 80) at high.",
-        "SELECT bar(5, 0, 10, 8)")
-        .macros(&["bar(x, low, high) AS bar(x, low, high, 80)"]),
+        "SELECT bar(5, 0, 10, 8)"),
     function("bit_length(string)", "Returns the size of a string in bits.",
         "SELECT bit_length('abc')"),
     function("btrim(string [, characters])",
@@ -47,20 +41,17 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT damerau_levenshtein('lamp', 'lmap')"),
     function("decode(blob) or decode(string, encoding)",
         "Reads a BLOB as UTF-8, or decodes a 'hex' or 'base64' string to a BLOB.",
-        "SELECT decode('6869', 'hex')")
-        .macros(&["decode(x) AS arrow_cast(CAST(x AS BLOB), 'Utf8View')"]),
+        "SELECT decode('6869', 'hex')"),
     function("digest(value, algorithm)",
         "Hashes a string or BLOB to a BLOB with an algorithm such as 'md5', 'sha256' or 'blake3'.",
         "SELECT digest('abc', 'md5')"),
     function("encode(string) or encode(value, encoding)",
         "Returns the UTF-8 bytes of a string, or encodes a string or BLOB as 'hex', 'base64' \
          (unpadded) or 'base64pad'.",
-        "SELECT encode('hi', 'base64')")
-        .macros(&["encode(x) AS arrow_cast(CAST(x AS VARCHAR), 'Binary')"]),
+        "SELECT encode('hi', 'base64')"),
     function("ends_with(string, search)", "Tests whether a string ends with another.",
         "SELECT ends_with('a.csv', '.csv')")
-        .aliases(&["suffix"])
-        .macros(&["suffix(x, y) AS ends_with(x, y)"]),
+        .aliases(&["suffix"]),
     function("find_in_set(string, items)",
         "Returns the position of a string among comma-separated items, or 0 if it is absent.",
         "SELECT find_in_set('b', 'a,b,c')"),
@@ -74,8 +65,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Formats a size in decimal units (kB, MB and so on).",
         "SELECT formatreadabledecimalsize(1500)"),
     function("from_base64(string)", "Decodes a base64 string to a BLOB.",
-        "SELECT from_base64('aGk=')")
-        .macros(&["from_base64(x) AS decode(x, 'base64')"]),
+        "SELECT from_base64('aGk=')"),
     function("hamming(a, b)", "Counts the positions at which two strings of equal length differ.",
         "SELECT hamming('lamp', 'lump')")
         .aliases(&["mismatches"]),
@@ -118,8 +108,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Counts the insertions, deletions and substitutions that turn a into b.",
         "SELECT levenshtein('lamp', 'clamps')")
         .aliases(&["editdist3"])
-        .properties(&[Expensive])
-        .macros(&["editdist3(a, b) AS levenshtein(a, b)"]),
+        .properties(&[Expensive]),
     function("like_escape(string, pattern, escape)",
         "Tests whether a string matches a LIKE pattern with the given escape character.",
         "SELECT like_escape('50%', '%$%', '$')"),
@@ -150,15 +139,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT nfc_normalize('e' || chr(769)) = 'é'")
         .properties(&[Expensive, RejectsLists]),
     function("not_ilike_escape(string, pattern, escape)", "Negates ilike_escape.",
-        "SELECT not_ilike_escape('A%c', 'a$%C', '$')")
-        .macros(&["not_ilike_escape(x, y, z) AS NOT ilike_escape(x, y, z)"]),
+        "SELECT not_ilike_escape('A%c', 'a$%C', '$')"),
     function("not_like_escape(string, pattern, escape)", "Negates like_escape.",
-        "SELECT not_like_escape('50%', '%$%', '$')")
-        .macros(&["not_like_escape(x, y, z) AS NOT like_escape(x, y, z)"]),
+        "SELECT not_like_escape('50%', '%$%', '$')"),
     function("octet_length(string)", "Returns the size of a string or BLOB in bytes.",
         "SELECT octet_length('café')")
-        .aliases(&["strlen"])
-        .macros(&["strlen(x) AS octet_length(x)"]),
+        .aliases(&["strlen"]),
     // A negative count repeats characters, as in PostgreSQL. DuckDB ignores it.
     function("overlay(string PLACING replacement FROM start [FOR count])",
         "Replaces the characters at a position with another string.",
@@ -217,8 +203,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[Expensive]),
     function("sha256(value)", "Returns the SHA-256 hash as a hexadecimal string.",
         "SELECT sha256('abc')")
-        .properties(&[Expensive])
-        .macros(&["sha256(x) AS encode(digest(x, 'sha256'), 'hex')"]),
+        .properties(&[Expensive]),
     function("sha384(value)", "Returns the SHA-384 hash as a BLOB.", "SELECT sha384('abc')")
         .properties(&[Expensive]),
     function("sha512(value)", "Returns the SHA-512 hash as a BLOB.", "SELECT sha512('abc')")
@@ -232,18 +217,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT split_part('a,b,c', ',', -1)"),
     function("starts_with(string, search)", "Tests whether a string starts with another.",
         "SELECT starts_with('swath', 'sw')")
-        .aliases(&["prefix"])
-        .macros(&["prefix(x, y) AS starts_with(x, y)"]),
+        .aliases(&["prefix"]),
     // A NULL separator gives NULL. DuckDB gives the whole string.
     function("string_split(string, separator)",
         "Splits a string into a list; an empty separator splits it into characters.",
         "SELECT string_split('a,b', ','), string_split('ab', '')")
-        .aliases(&["split", "split_text", "str_split"])
-        .macros(&[
-            "string_split(x, separator) AS split_text(x, separator)",
-            "str_split(x, separator) AS split_text(x, separator)",
-            "split(x, separator) AS split_text(x, separator)",
-        ]),
+        .aliases(&["split", "split_text", "str_split"]),
     // As in PostgreSQL and unlike DuckDB, a NULL separator splits into characters, and an empty
     // string gives `[]`.
     function("string_to_array(string, separator [, null_string])",
@@ -280,11 +259,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT to_base(42, 16, 4)"),
     function("to_base64(value)", "Encodes a string or BLOB as padded base64.",
         "SELECT to_base64('hi')")
-        .aliases(&["base64"])
-        .macros(&[
-            "to_base64(x) AS encode(x, 'base64pad')",
-            "base64(x) AS encode(x, 'base64pad')",
-        ]),
+        .aliases(&["base64"]),
     function("to_binary(value)", "Formats an integer, or the bytes of a string or BLOB, in base 2.",
         "SELECT to_binary(10), to_binary('a')")
         .aliases(&["bin"]),
@@ -296,11 +271,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT translate('1.250,5', ',.', '.')"),
     function("unbin(string)", "Decodes a string of binary digits to a BLOB.",
         "SELECT unbin('01100001')")
-        .aliases(&["from_binary"])
-        .macros(&["from_binary(x) AS unbin(x)"]),
+        .aliases(&["from_binary"]),
     function("unhex(string)", "Decodes a hexadecimal string to a BLOB.", "SELECT unhex('6869')")
-        .aliases(&["from_hex"])
-        .macros(&["from_hex(x) AS unhex(x)"]),
+        .aliases(&["from_hex"]),
     function("upper(string)", "Converts a string to upper case.", "SELECT upper('lamp')")
         .aliases(&["ucase"])
         .properties(&[RejectsLists]),

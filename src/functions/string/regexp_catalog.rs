@@ -24,13 +24,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("regexp_full_match(string, pattern [, flags])",
         "Tests whether a pattern matches the entire string.",
         "SELECT regexp_full_match('a1', '[a-z]')")
-        .properties(&[Expensive, TakesRegex])
-        .macros(&[
-            "regexp_full_match(x, pattern) AS regexp_like(x, '^(?:' || swath_from_re2(pattern) \
-             || ')$')",
-            "regexp_full_match(x, pattern, flags) AS \
-             regexp_full_match(x, swath_regexp_options(pattern, flags))",
-        ]),
+        .properties(&[Expensive, TakesRegex]),
     function("regexp_instr(string, pattern [, start [, n [, flags [, group]]]])",
         "Returns the 1-based position of the first or nth match, or 0 if there is none.",
         "SELECT regexp_instr('ab12', '[0-9]')")
@@ -40,11 +34,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
          the pattern literally, 's' lets a period match a line break, and 'm' lets ^ and $ match at one.",
         "SELECT regexp_like('Desk Lamp', 'lamp', 'i')")
         .aliases(&["regexp_matches"])
-        .properties(&[Expensive, TakesRegex])
-        .macros(&[
-            "regexp_matches(x, pattern) AS regexp_like(x, pattern)",
-            "regexp_matches(x, pattern, flags) AS regexp_like(x, pattern, flags)",
-        ]),
+        .properties(&[Expensive, TakesRegex]),
     function("regexp_match(string, pattern [, flags])",
         "Returns the groups of the first match as a list, or NULL if there is no match.",
         "SELECT regexp_match('id=42', '([a-z]+)=([0-9]+)')")
@@ -58,18 +48,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Splits a string into a list at each match.",
         "SELECT regexp_split_to_array('a, b;c', '[,;] *')")
         .aliases(&["str_split_regex", "string_split_regex"])
-        .properties(&[Expensive, TakesRegex])
-        .macros(&[
-            "str_split_regex(x, pattern) AS regexp_split_to_array(x, pattern)",
-            "string_split_regex(x, pattern) AS regexp_split_to_array(x, pattern)",
-        ]),
+        .properties(&[Expensive, TakesRegex]),
     function("regexp_split_to_table(string, pattern)",
         "Splits a string at each match and returns one row per part.",
         "SELECT regexp_split_to_table('a b', ' +')")
-        .properties(&[Expensive, TakesRegex])
-        .macros(&[
-            "regexp_split_to_table(x, pattern) AS unnest(regexp_split_to_array(x, pattern))",
-        ]),
+        .properties(&[Expensive, TakesRegex]),
     unlisted("swath_from_re2").properties(&[HiddenInExplain]),
     unlisted("swath_named_groups").properties(&[HiddenInExplain]),
     unlisted("swath_regexp_groups").properties(&[Expensive]),

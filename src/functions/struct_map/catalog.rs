@@ -1,6 +1,6 @@
 //! Registry entries for the struct, map and union functions, in alphabetical order.
 
-use crate::registry::Property::{Constructor, EquatesArguments, Replaceable};
+use crate::registry::Property::{Constructor, EquatesArguments};
 use crate::registry::{Entry, function};
 
 #[rustfmt::skip]
@@ -15,17 +15,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT map_concat(MAP {'a': 1}, MAP {'a': 2, 'b': 3})"),
     function("map_contains(map, key)", "Tests whether a map has a key.",
         "SELECT map_contains(MAP {'a': 1}, 'a')")
-        .macros(&["map_contains(m, k) AS array_has(map_keys(m), k)"])
         .properties(&[EquatesArguments]),
     function("map_contains_entry(map, key, value)", "Tests whether a map has a key with a value.",
-        "SELECT map_contains_entry(MAP {'a': 1}, 'a', 1)")
-        .macros(&[
-            "map_contains_entry(m, k, v) AS CASE WHEN m IS NOT NULL THEN \
-             coalesce(map_contains(m, k), false) AND (m[k] IS NOT DISTINCT FROM v) END",
-        ]),
+        "SELECT map_contains_entry(MAP {'a': 1}, 'a', 1)"),
     function("map_contains_value(map, value)", "Tests whether a map has a value.",
         "SELECT map_contains_value(MAP {'a': 1}, 1)")
-        .macros(&["map_contains_value(m, v) AS array_has(map_values(m), v)"])
         .properties(&[EquatesArguments]),
     function("map_entries(map)",
         "Returns the entries of a map as a list of structs with the fields key and value.",
@@ -34,16 +28,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns a list that holds the value of a key, or an empty list if the key is absent.",
         "SELECT map_extract(MAP {'a': 1}, 'a')")
         .aliases(&["element_at"])
-        .macros(&[
-            "element_at(m, k) AS CASE WHEN array_has(map_keys(m), k) THEN [m[k]] WHEN m IS NOT \
-             NULL THEN [] END",
-            "map_extract(m, k) AS CASE WHEN array_has(map_keys(m), k) THEN [m[k]] WHEN m IS NOT \
-             NULL THEN [] END",
-        ]),
+        .properties(&[EquatesArguments]),
     function("map_extract_value(map, key)",
         "Returns map[key]: the value of a key, or NULL if the key is absent.",
-        "SELECT map_extract_value(MAP {'a': 1}, 'a')")
-        .macros(&["map_extract_value(m, k) AS m[k]"]),
+        "SELECT map_extract_value(MAP {'a': 1}, 'a')"),
     function("map_from_entries(list)",
         "Builds a map from a list of structs that each hold a key and a value.",
         "SELECT map_from_entries([('a', 1), ('b', 2)])"),
@@ -64,19 +52,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("struct_contains(struct, value)",
         "Tests whether any field of a struct equals a value.",
         "SELECT struct_contains(row(1, 2), 2)")
-        .aliases(&["struct_has"])
-        .macros(&[
-            "struct_contains(s, v) AS CASE WHEN s IS NOT NULL AND v IS NOT NULL THEN \
-             struct_position(s, v) IS NOT NULL END",
-            "struct_has(s, v) AS struct_contains(s, v)",
-        ]),
+        .aliases(&["struct_has"]),
     function("struct_extract(struct, field)", "Returns a field of a struct, by name or position.",
-        "SELECT struct_extract({'id': 1}, 'id')")
-        .macros(&["struct_extract(x, field) AS x[field]"]),
+        "SELECT struct_extract({'id': 1}, 'id')"),
     function("struct_extract_at(struct, n)", "Returns the nth field of a struct, starting at 1.",
-        "SELECT struct_extract_at({'id': 1, 'name': 'x'}, 2)")
-        .macros(&["struct_extract_at(x, n) AS struct_values(x)[n]"])
-        .properties(&[Replaceable]),
+        "SELECT struct_extract_at({'id': 1, 'name': 'x'}, 2)"),
     function("struct_insert(struct, name := value, ...)", "Adds fields to a struct.",
         "SELECT struct_insert({'a': 1}, b := 2)"),
     function("struct_keys(struct)", "Lists the field names of a struct.",

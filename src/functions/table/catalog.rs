@@ -1,7 +1,7 @@
 //! Registry entries for the table functions, in alphabetical order.
 
 use crate::registry::Parameter::{Item, Other};
-use crate::registry::Property::{Replaceable, Series};
+use crate::registry::Property::Series;
 use crate::registry::{Entry, function};
 
 #[rustfmt::skip]
@@ -36,8 +36,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("loads(table)",
         "Lists the files that COPY INTO has loaded into a table or set aside. The argument is a \
          location or the name of a table.",
-        "SELECT * FROM loads('testdata/load-record-2/lake')")
-        .properties(&[Replaceable]),
+        "SELECT * FROM loads('testdata/load-record-2/lake')"),
     function("parquet_file_metadata(location)",
         "Lists the writer, row count and size of each Parquet file.",
         "SELECT * FROM parquet_file_metadata('testdata/formats/data.parquet')"),

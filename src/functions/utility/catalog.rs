@@ -7,13 +7,7 @@ use crate::registry::{Entry, Property, function, unlisted};
 pub(crate) static FUNCTIONS: &[Entry] = &[
     function("assert_true(condition [, message])",
         "Returns NULL if a condition is true, and otherwise fails the statement.",
-        "SELECT assert_true(count(*) > 0, 'no rows') FROM range(3)")
-        .macros(&[
-            "assert_true(c) AS CASE WHEN c THEN NULL ELSE error('assertion failed') END",
-            "assert_true(c, m) AS CASE WHEN c THEN NULL ELSE \
-             error(concat_ws(': ', 'assertion failed', m)) END",
-        ])
-        .properties(&[Property::Replaceable]),
+        "SELECT assert_true(count(*) > 0, 'no rows') FROM range(3)"),
     function("columns(pattern) or columns(name -> condition)",
         "Repeats the enclosing expression for each column whose name matches a regular expression \
          or a condition.",
@@ -29,12 +23,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("has_column_privilege([user,] table, column, privilege)",
         "Returns true, because there are no privileges to grant; a sandbox or read-only mode still \
          applies.",
-        "SELECT has_column_privilege('orders', 'id', 'SELECT')")
-        .macros(&[
-            "has_column_privilege(t, c, p) AS true",
-            "has_column_privilege(u, t, c, p) AS true",
-        ])
-        .properties(&[Property::Replaceable]),
+        "SELECT has_column_privilege('orders', 'id', 'SELECT')"),
     function("has_table_privilege([user,] object, privilege)",
         "Returns true, because there are no privileges to grant; a sandbox or read-only mode still \
          applies.",
@@ -50,32 +39,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "has_server_privilege",
             "has_tablespace_privilege",
             "pg_has_role",
-        ])
-        .macros(&[
-            "has_any_column_privilege(o, p) AS true",
-            "has_any_column_privilege(u, o, p) AS true",
-            "has_database_privilege(o, p) AS true",
-            "has_database_privilege(u, o, p) AS true",
-            "has_foreign_data_wrapper_privilege(o, p) AS true",
-            "has_foreign_data_wrapper_privilege(u, o, p) AS true",
-            "has_function_privilege(o, p) AS true",
-            "has_function_privilege(u, o, p) AS true",
-            "has_language_privilege(o, p) AS true",
-            "has_language_privilege(u, o, p) AS true",
-            "has_schema_privilege(o, p) AS true",
-            "has_schema_privilege(u, o, p) AS true",
-            "has_sequence_privilege(o, p) AS true",
-            "has_sequence_privilege(u, o, p) AS true",
-            "has_server_privilege(o, p) AS true",
-            "has_server_privilege(u, o, p) AS true",
-            "has_table_privilege(o, p) AS true",
-            "has_table_privilege(u, o, p) AS true",
-            "has_tablespace_privilege(o, p) AS true",
-            "has_tablespace_privilege(u, o, p) AS true",
-            "pg_has_role(o, p) AS true",
-            "pg_has_role(u, o, p) AS true",
-        ])
-        .properties(&[Property::Replaceable]),
+        ]),
     function("hash(value, ...)",
         "Returns a non-cryptographic UBIGINT hash of values of any type, including NULL; it is \
          the same in every run and on every machine, but differs from DuckDB's.",
@@ -89,11 +53,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns a random version 4 UUID as a string; volatile, so each row gets a new value.",
         "SELECT length(uuid())")
         .aliases(&["gen_random_uuid", "uuidv4"])
-        .macros(&["gen_random_uuid() AS uuid()", "uuidv4() AS uuid()"])
         .properties(&[ReturnsUuid]),
     function("uuid_extract_timestamp(uuid)", "Returns the time at which a version 7 UUID was made.",
-        "SELECT uuid_extract_timestamp('018e41ba-3b50-7000-8000-000000000000')")
-        .macros(&["uuid_extract_timestamp(x) AS at_time_zone(swath_uuid_time(x), 'UTC')"]),
+        "SELECT uuid_extract_timestamp('018e41ba-3b50-7000-8000-000000000000')"),
     function("uuid_extract_version(uuid)", "Returns the version of a UUID.",
         "SELECT uuid_extract_version(uuid())"),
     function("uuidv7()",

@@ -10,8 +10,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT x, cume_dist() OVER (ORDER BY x) FROM (VALUES (1), (1), (2)) t(x)"),
     function("dense_rank()", "Returns the rank of the row, with no gaps after ties.",
         "SELECT x, dense_rank() OVER (ORDER BY x) FROM (VALUES (1), (1), (2)) t(x)")
-        .aliases(&["rank_dense"])
-        .macros(&["rank_dense() AS dense_rank()"]),
+        .aliases(&["rank_dense"]),
     function("fill(x)", "Replaces NULLs by linear interpolation over the ORDER BY key.",
         "SELECT k, fill(x) OVER (ORDER BY k) FROM (VALUES (1, 10), (2, NULL), (3, 30)) t(k, x)"),
     function("first_value(x)",

@@ -293,11 +293,20 @@ pub(crate) fn is_not_null(expr: Expr) -> Expr {
 
 /// `CASE WHEN condition THEN result .. ELSE otherwise END`
 pub fn case(branches: impl IntoIterator<Item = (Expr, Expr)>, otherwise: Option<Expr>) -> Expr {
+    case_of(None, branches, otherwise)
+}
+
+/// `CASE [key] WHEN .. THEN .. ELSE otherwise END`
+pub(crate) fn case_of(
+    key: Option<Expr>,
+    branches: impl IntoIterator<Item = (Expr, Expr)>,
+    otherwise: Option<Expr>,
+) -> Expr {
     let branches = branches.into_iter().map(|(condition, result)| CaseWhen { condition, result });
     Expr::Case {
         case_token: AttachedToken::empty(),
         end_token: AttachedToken::empty(),
-        operand: None,
+        operand: key.map(Box::new),
         conditions: branches.collect(),
         else_result: otherwise.map(Box::new),
     }

@@ -34,49 +34,38 @@ pub(crate) fn call_site(function: &Function) -> Option<Span> {
     (needs_site(function) && span.start != Location::empty()).then_some(span)
 }
 
-/// Whether a user wrote the name of a call. Only then may it mean one of the user's macros.
+/// Whether a user wrote the name of a call. Only then may it mean a macro or a function of the
+/// user.
 pub(crate) fn is_written(name: &ObjectName) -> bool {
     name.0.iter().filter_map(ObjectNamePart::as_ident).any(|part| part.span.end.line > 0)
-}
-
-/// Makes the calls in a tree that was parsed from a text of swath count as not written.
-pub(crate) fn mark_built_in(tree: &mut impl VisitMut) {
-    let _ = visit_expressions_mut(tree, |expr| {
-        if let Expr::Function(function) = expr
-            && let [ObjectNamePart::Identifier(name)] = &mut function.name.0[..]
-        {
-            name.span = Span::empty();
-        }
-        ControlFlow::<()>::Continue(())
-    });
 }
 
 /// Makes the calls in a template, such as the body of a macro, independent in each of its copies.
 /// They still count as written.
 pub(crate) fn forget_call_sites(template: &mut impl VisitMut) {
-    change_sites(template, |span| span.start = Location::empty());
-}
-
-/// Gives each call without a site one of its own, on line 0, which no text has.
-pub(crate) fn assign_call_sites(tree: &mut impl VisitMut) {
-    let mut count = 0;
-    change_sites(tree, |span| {
-        if span.start == Location::empty() {
-            count += 1;
-            let location = Location::new(0, count);
-            *span = Span::new(location, location);
-        }
-    });
-}
-
-fn change_sites(tree: &mut impl VisitMut, mut change: impl FnMut(&mut Span)) {
-    let _ = visit_expressions_mut(tree, |expr| {
-        if let Expr::Function(function) = expr
-            && needs_site(function)
-            && let Some(ObjectNamePart::Identifier(name)) = function.name.0.first_mut()
-        {
-            change(&mut name.span);
+    let _ = visit_expressions_mut(template, |expr| {
+        if let Some(span) = site_mut(expr) {
+            span.start = Location::empty();
         }
         ControlFlow::<()>::Continue(())
     });
+}
+
+/// Gives a call without a site one of its own, on line 0, which no text has. `count` is the number
+/// of such sites so far.
+pub(crate) fn assign_call_site(expr: &mut Expr, count: &mut u64) {
+    if let Some(span) = site_mut(expr).filter(|span| span.start == Location::empty()) {
+        *count += 1;
+        span.start = Location::new(0, *count);
+    }
+}
+
+fn site_mut(expr: &mut Expr) -> Option<&mut Span> {
+    match expr {
+        Expr::Function(call) if needs_site(call) => match call.name.0.first_mut()? {
+            ObjectNamePart::Identifier(name) => Some(&mut name.span),
+            ObjectNamePart::Function(_) => None,
+        },
+        _ => None,
+    }
 }

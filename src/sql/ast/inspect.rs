@@ -107,7 +107,8 @@ pub(crate) fn pivot_value_name(value: &ExprWithAlias) -> String {
     }
 }
 
-/// The name of each function that a tree calls, in lower case, table functions included.
+/// The name of each function that a tree calls, in lower case. That includes table functions, and
+/// those that built-in functions are composed of.
 pub fn called_functions(tree: &impl Visit) -> Vec<String> {
     struct Calls(Vec<String>);
     impl Visitor for Calls {
@@ -124,7 +125,7 @@ pub fn called_functions(tree: &impl Visit) -> Vec<String> {
 
         fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
             if let Expr::Function(call) = expr {
-                self.0.push(call.name.to_string().to_lowercase());
+                self.0.extend(crate::built_in::list_called(call));
             }
             ControlFlow::Continue(())
         }

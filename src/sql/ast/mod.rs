@@ -1,6 +1,7 @@
 //! Building and traversing syntax trees.
 
 pub mod build;
+pub(crate) mod call_clauses;
 pub(crate) mod call_sites;
 pub mod inspect;
 pub(crate) mod sort_keys;

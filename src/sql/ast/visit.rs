@@ -21,6 +21,9 @@ struct Capture<'a, V, B> {
 /// A visitor whose type is erased.
 struct Erased<'a, V: ?Sized>(&'a mut V);
 
+/// Two visitors in one traversal. The first sees each node before the second.
+pub(crate) struct Both<'a, A, B>(pub(crate) &'a mut A, pub(crate) &'a mut B);
+
 macro_rules! forward_visitor {
     ($trait:ident, $($mutable:ident)?) => {
         forward_visitor!($trait,
@@ -38,6 +41,14 @@ macro_rules! forward_visitor {
             type Break = ();
             $($(fn $method(&mut self, node: $node) -> ControlFlow<()> {
                 self.visitor.$method(node).map_break(|value| self.result = ControlFlow::Break(value))
+            })+)+
+        }
+
+        impl<A: $trait, B: $trait<Break = A::Break>> $trait for Both<'_, A, B> {
+            type Break = A::Break;
+            $($(fn $method(&mut self, node: $node) -> ControlFlow<A::Break> {
+                self.0.$method(node)?;
+                self.1.$method(node)
             })+)+
         }
 

@@ -27,7 +27,6 @@ use crate::ast::inspect::{
     args_of_call, arguments, expr_of, is_called, positional, text_in, unparenthesized,
 };
 use crate::ast::visit::{change_outside_subqueries, has_outside_subqueries};
-use crate::desugar;
 use crate::parser::markers::UNPACK;
 
 /// An expression with one column in place of its `COLUMNS(..)`.
@@ -38,7 +37,7 @@ struct Instance {
     captures: Vec<String>,
 }
 
-pub(super) fn is_columns(expr: &ast::Expr) -> bool {
+pub(crate) fn is_columns(expr: &ast::Expr) -> bool {
     matches!(expr, ast::Expr::Function(call) if is_called(call, "columns"))
 }
 
@@ -74,7 +73,7 @@ impl Binder<'_> {
         select: &'q ast::Select,
         input: &Input,
     ) -> Result<Cow<'q, ast::Select>> {
-        if !self.expands_columns || !has_outside_subqueries(select, is_columns) {
+        if !self.statement.survey().expands_columns || !has_outside_subqueries(select, is_columns) {
             return Ok(Cow::Borrowed(select));
         }
         let mut select = ast::Select { from: Vec::new(), ..select.clone() };
@@ -119,7 +118,7 @@ impl Binder<'_> {
         key: &'q ast::Expr,
         input: &Input,
     ) -> Result<Cow<'q, [ast::Expr]>> {
-        if !self.expands_columns || !has_columns(key) {
+        if !self.statement.survey().expands_columns || !has_columns(key) {
             return Ok(Cow::Borrowed(std::slice::from_ref(key)));
         }
         Ok(self.instantiate(key, input)?.into_iter().map(|instance| instance.expr).collect())
@@ -157,7 +156,8 @@ impl Binder<'_> {
                     ast::SelectItem::UnnamedExpr(expr)
                 } else {
                     let text = title(&expr);
-                    let keeps_name = keeps_names && !self.mentioned.contains(&text.to_lowercase());
+                    let mentioned = &self.statement.survey().mentioned;
+                    let keeps_name = keeps_names && !mentioned.contains(&text.to_lowercase());
                     build::item(expr, build::name(if keeps_name { column } else { text }))
                 });
             }
@@ -207,7 +207,6 @@ impl Binder<'_> {
             }
             _ => {}
         }
-        desugar::rewrite_unpacked(expr, self.state);
         Ok(())
     }
 

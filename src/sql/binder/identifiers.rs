@@ -13,11 +13,11 @@ use datafusion::sql::sqlparser::ast::{
 };
 use swath_common::error::{Error, ErrorCode, Result};
 
-use crate::ast::visit::{visit_expressions, visit_relations, walk};
+use crate::ast::visit::{visit_expressions, walk};
 use crate::statement::Statement;
 
 /// The last parts of all names that a statement mentions in its expressions, in lower case.
-pub fn mentioned(statement: &impl Visit) -> HashSet<String> {
+pub(crate) fn mentioned(statement: &impl Visit) -> HashSet<String> {
     let mut names = HashSet::new();
     let _ = visit_expressions(statement, |expr| {
         let name = match expr {
@@ -26,18 +26,6 @@ pub fn mentioned(statement: &impl Visit) -> HashSet<String> {
             _ => None,
         };
         names.extend(name.map(|name| name.value.to_lowercase()));
-        ControlFlow::<()>::Continue(())
-    });
-    names
-}
-
-/// The same with all parts of each name: any part of `a.b.c` may be a column, with fields after it.
-pub fn mentioned_parts(statement: &Statement) -> HashSet<String> {
-    let mut names = mentioned(statement);
-    let _ = visit_expressions(statement, |expr| {
-        if let Expr::CompoundIdentifier(parts) = expr {
-            names.extend(parts.iter().map(|part| part.value.to_lowercase()));
-        }
         ControlFlow::<()>::Continue(())
     });
     names
@@ -122,19 +110,6 @@ pub fn table_reference(name: &ObjectName) -> Result<TableReference> {
     }
 }
 
-/// The names of the tables, CTEs and table functions in a statement, without the target of a
-/// change, which is opened before it is bound.
-pub fn table_references(statement: &Statement) -> HashSet<TableReference> {
-    let mut names = HashSet::new();
-    let _ = visit_relations(statement, |name| {
-        if !matches!(statement, Statement::Change(it) if std::ptr::eq(&it.table, name)) {
-            names.extend(table_reference(name));
-        }
-        ControlFlow::<()>::Continue(())
-    });
-    names
-}
-
 /// A name without quotes, its parts joined by periods.
 pub fn written_name(name: &ObjectName) -> String {
     let parts = name.0.iter().filter_map(|part| Some(part.as_ident()?.value.as_str()));
@@ -149,8 +124,8 @@ pub fn view_key(name: &ObjectName) -> String {
 }
 
 /// The ON, USING or NATURAL constraint of a join, if its kind has one.
-pub(crate) fn constraint_of(join: &mut Join) -> Option<&mut JoinConstraint> {
-    match &mut join.join_operator {
+pub(crate) fn constraint_of(join: &Join) -> Option<&JoinConstraint> {
+    match &join.join_operator {
         JoinOperator::Join(constraint)
         | JoinOperator::Inner(constraint)
         | JoinOperator::Left(constraint)

@@ -40,7 +40,7 @@ mod wide_unpivot;
 mod windows;
 
 use std::cell::Cell;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
@@ -57,16 +57,17 @@ use swath_plan::input_order;
 use swath_plan::outer_refs::outer_columns;
 
 use self::change::{BoundChange, ChangedTable};
-pub(crate) use self::columns::{has_columns, has_packed_operands};
+pub(crate) use self::columns::{has_columns, has_packed_operands, is_columns};
 pub use self::expr::inferred_types;
 use self::expr::inferred_types::{InferredColumns, Requests, TypeRequest};
 use self::expr::{AliasUses, OuterAggregate};
 pub(crate) use self::grouping::CUBE_KEYS_MAX;
 use self::plans::{one_row, project};
+pub(crate) use self::row_count::has_table_argument;
 use self::spelling::common_spellings;
 pub use self::statement::explain_plan;
-use super::statement::Statement;
-use crate::ast::visit::has;
+use crate::desugar::Budget;
+use crate::survey::Surveyed;
 use crate::types::logical::LogicalTypes;
 
 /// The columns that a table has only because the statement mentions them, such as `filename`, by
@@ -141,9 +142,9 @@ pub enum Binding {
     NeedsValues(LogicalPlan),
 }
 
-/// Binds a desugared query, change, DESCRIBE or CREATE TABLE.
+/// Binds a query, change, DESCRIBE or CREATE TABLE.
 pub fn bind(
-    statement: &Statement,
+    statement: &Surveyed,
     environment: Environment<'_>,
 ) -> swath_common::error::Result<Binding> {
     let mut binder = Binder {
@@ -151,9 +152,8 @@ pub fn bind(
         environment,
         statement,
         subqueries: None,
-        mentioned: identifiers::mentioned(statement),
-        expands_columns: has(statement, columns::is_columns),
-        counts_table_rows: has(statement, row_count::has_table_argument),
+        budget: None,
+        written_parts: None,
         spellings: common_spellings(statement, environment),
         ctes: Vec::new(),
         anchors: Vec::new(),
@@ -207,15 +207,13 @@ type Result<T, E = Interrupt> = std::result::Result<T, E>;
 struct Binder<'a> {
     state: &'a SessionState,
     environment: Environment<'a>,
-    statement: &'a Statement,
+    statement: &'a Surveyed,
     /// They are counted when the first one is bound that could be worth sharing.
     subqueries: Option<repeated_subqueries::Subqueries>,
-    /// The lower-case names in the expressions of the statement.
-    mentioned: HashSet<String>,
-    /// Whether the statement contains `COLUMNS(..)`.
-    expands_columns: bool,
-    /// Whether the statement may contain `count(t.*)`.
-    counts_table_rows: bool,
+    /// Set while the rewritten form of an expression is bound.
+    budget: Option<Budget>,
+    /// While operations are checked: the parts of such a form that the user wrote.
+    written_parts: Option<Vec<ast::Expr>>,
     /// New names for columns of tables.
     spellings: HashMap<String, String>,
     /// The visible common table expressions, innermost last.

@@ -15,7 +15,7 @@ use swath_plan::repeatable::is_repeatable;
 
 use super::columns::column_references;
 use super::expr::check_one_column;
-use super::identifiers::{normalize, written_name};
+use super::identifiers::normalize;
 use super::plans::{
     HelperNames, column_at, contains, filter_rows, find_parts, helper_column, is_aggregate,
     last_column, limit_rows, replace_parts, sort_rows, used_columns,
@@ -27,7 +27,7 @@ use super::{Binder, Result};
 use crate::ast::build;
 use crate::ast::inspect::{as_identifier, expr_of, pivot_value_name, row_fields, text_in};
 use crate::ast::visit::change_outside_subqueries;
-use crate::desugar;
+use crate::desugar::{self, Functions};
 use crate::parser::grammar::parse_items;
 use crate::parser::markers::{GROUP_BY, PIVOT_VALUE, UNPIVOTED, marker_args, without_markers};
 use crate::parser::parse_with;
@@ -288,12 +288,8 @@ impl Binder<'_> {
     fn filter_aggregates(&self, expr: &ast::Expr, condition: &ast::Expr) -> Result<ast::Expr> {
         let mut filtered = expr.clone();
         change_outside_subqueries(&mut filtered, |part| -> Result<()> {
-            if let ast::Expr::Function(call) = part
-                && call.over.is_none()
-                && self
-                    .state
-                    .aggregate_functions()
-                    .contains_key(&written_name(&call.name).to_lowercase())
+            if Functions(self.state).is_aggregate_call(part)
+                && let ast::Expr::Function(call) = part
             {
                 let conditions = call
                     .filter

@@ -5,8 +5,7 @@ use std::ops::ControlFlow;
 use std::path::MAIN_SEPARATOR;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, FunctionArg, FunctionArgExpr, ObjectName, ObjectNamePart, Query, TableFactor, Value,
-    Visitor,
+    Expr, ObjectName, ObjectNamePart, Query, TableFactor, Value, Visitor,
 };
 use datafusion::sql::sqlparser::tokenizer::Location;
 
@@ -14,7 +13,6 @@ use crate::ast::build;
 use crate::ast::visit::{visit_expressions_mut, walk};
 use crate::params::Params;
 use crate::parser::location_parameters;
-use crate::parser::markers::{NESTED_STATEMENT, is_marker};
 use crate::statement::Statement;
 use crate::statement::change::Verb;
 use crate::statement::table_names::{CteScopes, is_in_main};
@@ -108,23 +106,6 @@ impl References {
             self.tables.push(name.value.clone());
         }
     }
-
-    /// Adds what a statement in FROM refers to, such as `(DESCRIBE t)`, which is held as a string.
-    fn add_nested(&mut self, args: &[FunctionArg]) {
-        if let [FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(sql)))] = args
-            && let Some(Ok(nested)) = build::text_of(&sql.value).map(crate::parser::parse)
-        {
-            // The string has no position in the text.
-            let position = self.parameters.last().map_or(Location::empty(), |(last, _)| *last);
-            for statement in &nested {
-                let References { parameters, tables, .. } = References::collect(statement);
-                let values = parameters.into_iter().map(|(_, key)| key);
-                let keys = location_keys(statement).into_iter().chain(values);
-                self.parameters.extend(keys.map(|key| (position, key)));
-                self.tables.extend(tables);
-            }
-        }
-    }
 }
 
 impl Visitor for References {
@@ -141,14 +122,8 @@ impl Visitor for References {
     }
 
     fn pre_visit_table_factor(&mut self, table: &TableFactor) -> ControlFlow<()> {
-        match table {
-            TableFactor::Table { name, args: None, .. } => self.add_table(name),
-            TableFactor::Table { name, args: Some(args), .. }
-                if is_marker(&name.to_string(), NESTED_STATEMENT) =>
-            {
-                self.add_nested(&args.args);
-            }
-            _ => {}
+        if let TableFactor::Table { name, args: None, .. } = table {
+            self.add_table(name);
         }
         ControlFlow::Continue(())
     }

@@ -15,6 +15,7 @@ use swath_plan::repeatable::{is_repeatable, varies_by_mention};
 
 use super::{Binder, Result};
 use crate::ast::visit::walk;
+use crate::statement::Statement;
 
 /// The subqueries in the FROM clauses of a statement, by the hash of their syntax.
 #[derive(Default)]
@@ -46,7 +47,7 @@ impl Binder<'_> {
         if !any_node(&plan, |node| Ok(cte_marker::is_expensive(node)))? && is_repeatable(&plan) {
             return Ok(plan);
         }
-        let statement = self.statement;
+        let statement: &Statement = self.statement;
         let known = self.subqueries.get_or_insert_with(|| {
             let mut found = Subqueries::default();
             let _ = walk(statement, &mut found);

@@ -17,7 +17,7 @@ use super::{Binder, Result};
 use crate::ast::inspect::arguments;
 
 /// Whether an expression is a call whose only argument is `t.*`.
-pub(super) fn has_table_argument(expr: &ast::Expr) -> bool {
+pub(crate) fn has_table_argument(expr: &ast::Expr) -> bool {
     matches!(expr, ast::Expr::Function(call) if table_argument(call).is_some())
 }
 
@@ -42,7 +42,7 @@ impl Binder<'_> {
     ) -> Result<()> {
         use ast::JoinOperator as Kind;
         match join {
-            _ if !self.counts_table_rows => Ok(()),
+            _ if !self.statement.survey().counts_table_rows => Ok(()),
             Kind::Left(_) | Kind::LeftOuter(_) | Kind::OuterApply => add_marker(right),
             Kind::Right(_) | Kind::RightOuter(_) => add_marker(left),
             Kind::FullOuter(_) | Kind::AsOf { .. } => {

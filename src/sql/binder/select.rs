@@ -24,6 +24,7 @@ use super::unnest::plan_unnests;
 use super::windows::plan_windows;
 use super::{Binder, Result};
 use crate::ast::build;
+use crate::desugar::{Functions, rewrite_in_as_exists};
 use crate::parser::markers::sample_of_tables;
 
 /// The bound expressions of the clauses that are evaluated after grouping.
@@ -105,10 +106,10 @@ impl Binder<'_> {
         let items = self.bind_select_list(&select, &Scope::new(input, outer))?;
         let scope = Scope { items: &items, ..Scope::new(input, outer) };
         let mut of_subqueries = self.take_outer_aggregates(&scope);
-        let condition = select
-            .selection
-            .as_ref()
-            .map(|condition| self.bind_row_condition(condition, "WHERE", &scope));
+        let condition = select.selection.as_ref().map(|written| {
+            let plain = rewrite_in_as_exists(written, Functions(self.state));
+            self.bind_row_condition(plain.as_ref().unwrap_or(written), "WHERE", &scope)
+        });
         let mut plan = filter_rows(input.plan.clone(), condition.transpose()?)?;
         let volatile_alias = self.alias_uses.volatile.take();
 

@@ -42,7 +42,7 @@ pub(super) fn common_spellings(
         ast::Expr::CompoundIdentifier(parts) => parts.iter().any(is_quoted),
         _ => false,
     };
-    if has(statement, tells_apart) { HashMap::new() } else { changed }
+    if changed.is_empty() || has(statement, tells_apart) { HashMap::new() } else { changed }
 }
 
 /// Applies the spellings to a scan, unless two of its columns would get one name.

@@ -54,8 +54,8 @@ impl Binder<'_> {
                 propagation::unify(cells.iter().map(|cell| &**cell), scope.schema(), &|cell| {
                     scope.logical_type_of(cell)
                 });
-            let synonym =
-                Some(format!("col{position}")).filter(|name| self.mentioned.contains(name));
+            let mentioned = &self.statement.survey().mentioned;
+            let synonym = Some(format!("col{position}")).filter(|name| mentioned.contains(name));
             columns.push(ResultColumn { logical_type, is_quoted: false, synonym });
             let Some(target) = target else { continue };
             for cell in cells {

@@ -21,7 +21,7 @@ use swath_functions::operators::compares;
 use crate::ast::build;
 use crate::ast::inspect::expr_of;
 use crate::ast::sort_keys::change_sort_keys;
-use crate::ast::visit::{flow, has, result, visit_expressions_mut, walk_mut};
+use crate::ast::visit::{flow, result, visit_expressions_mut, walk_mut};
 use crate::binder::has_columns;
 use crate::binder::identifiers::written_name;
 use crate::statement::Statement;
@@ -87,9 +87,6 @@ impl Collation {
 
 /// Rewrites every COLLATE of a statement.
 pub(super) fn rewrite_collations(statement: &mut Statement) -> Result<()> {
-    if !has(&*statement, |expr| matches!(expr, Expr::Collate { .. })) {
-        return Ok(());
-    }
     result(walk_mut(statement, &mut Comparisons))?;
     result(change_sort_keys::<Error>(statement, &mut |key| {
         flow(normalize_operands(key.expr.into_iter().collect()).map(drop))

@@ -12,8 +12,8 @@ use crate::ast::visit::walk_mut;
 use crate::binder::has_columns;
 use crate::parser::markers::without_markers;
 use crate::parser::printed_name;
-use crate::statement::Statement;
 use crate::statement::change::ChangeKind;
+use crate::statement::{Statement, nested};
 
 /// Names the items of the queries whose columns others can refer to: subqueries in FROM, common
 /// table expressions, and new tables and views.
@@ -23,18 +23,20 @@ pub fn name_parts(statement: &mut Statement) {
         type Break = ();
 
         fn pre_visit_query(&mut self, query: &mut ast::Query) -> ControlFlow<()> {
-            let ctes = query.with.iter_mut().flat_map(|with| &mut with.cte_tables);
-            ctes.for_each(|cte| name_items(&mut cte.query.body, is_computed));
+            name_ctes(query);
             ControlFlow::Continue(())
         }
 
         fn pre_visit_table_factor(&mut self, table: &mut ast::TableFactor) -> ControlFlow<()> {
-            if let ast::TableFactor::Derived { subquery, .. } = table {
-                name_items(&mut subquery.body, is_computed);
-            }
+            name_subquery(table);
             ControlFlow::Continue(())
         }
     }
+    name_new_columns(statement);
+    let _ = walk_mut(statement, &mut Parts);
+}
+
+pub(crate) fn name_new_columns(statement: &mut Statement) {
     match statement {
         Statement::CreateTable(table) if !table.is_select_into => {
             table.query.iter_mut().for_each(|query| name_items(&mut query.body, |it| !is_name(it)));
@@ -42,13 +44,27 @@ pub fn name_parts(statement: &mut Statement) {
         Statement::CreateView(view) => name_items(&mut view.query.body, is_computed),
         _ => {}
     }
-    let _ = walk_mut(statement, &mut Parts);
 }
 
-/// Names the items that macros have added, and those beside a wildcard.
-pub(super) fn name_expanded(statement: &mut Statement) {
-    name_parts(statement);
-    let is_wildcard = |item: &ast::SelectItem| expr_of(item).is_none_or(has_columns);
+pub(crate) fn name_ctes(query: &mut ast::Query) {
+    let ctes = query.with.iter_mut().flat_map(|with| &mut with.cte_tables);
+    ctes.for_each(|cte| name_items(&mut cte.query.body, is_computed));
+}
+
+pub(crate) fn name_subquery(table: &mut ast::TableFactor) {
+    if let ast::TableFactor::Derived { subquery, .. } = table {
+        name_items(&mut subquery.body, is_computed);
+    } else if let Some(query) = nested::query_mut(table) {
+        name_items(&mut query.body, is_computed);
+    }
+}
+
+/// Names the items beside a wildcard, which have no written headers. `may_have_columns` tells
+/// whether the statement has `COLUMNS(..)` anywhere.
+pub(crate) fn name_beside_wildcard(statement: &mut Statement, may_have_columns: bool) {
+    let is_wildcard = |item: &ast::SelectItem| {
+        expr_of(item).is_none_or(|expr| may_have_columns && has_columns(expr))
+    };
     let query = match statement {
         Statement::CreateTable(table) if table.is_select_into => table.query.as_mut(),
         Statement::Query(query) => Some(query),

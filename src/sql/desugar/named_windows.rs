@@ -17,6 +17,9 @@ pub(crate) fn inline_named_windows(
     select: &mut Select,
     order_by: &mut Option<OrderBy>,
 ) -> Result<()> {
+    if select.named_window.is_empty() {
+        return Ok(());
+    }
     let mut known: Vec<(Ident, WindowSpec)> = Vec::new();
     for NamedWindowDefinition(name, window) in &mut select.named_window {
         let spec = match window {
@@ -51,11 +54,13 @@ pub(crate) fn inline_named_windows(
 
 fn find<'a>(name: &Ident, known: &'a [(Ident, WindowSpec)]) -> Result<&'a WindowSpec> {
     let found = known.iter().find(|(known, _)| known.value.eq_ignore_ascii_case(&name.value));
-    found.map(|(_, spec)| spec).ok_or_else(|| {
-        Error::sql(format!("window `{name}` does not exist"))
-            .with_code(ErrorCode::UndefinedObject)
-            .hint(format!("to define it: WINDOW {name} AS (PARTITION BY ... ORDER BY ...)"))
-    })
+    found.map(|(_, spec)| spec).ok_or_else(|| undefined_window(name))
+}
+
+pub(crate) fn undefined_window(name: &Ident) -> Error {
+    Error::sql(format!("window `{name}` does not exist"))
+        .with_code(ErrorCode::UndefinedObject)
+        .hint(format!("to define it: WINDOW {name} AS (PARTITION BY ... ORDER BY ...)"))
 }
 
 /// Copies the clauses of a named window into a window that refers to it.

@@ -136,24 +136,27 @@ fn exists_row(width: usize, subquery: &Query, [on_fields, on_struct]: [Expr; 2])
     Expr::Exists { subquery: Box::new(build::select_query(select)), negated: false }
 }
 
-/// `(a, b) IN (SELECT ..)` as EXISTS, in a condition where NULL and false are the same.
-pub(super) fn rewrite_in_as_exists(condition: &mut Expr, functions: Functions<'_>) {
+/// A condition in which NULL and false are the same, with `(a, b) IN (SELECT ..)` as EXISTS. `None`
+/// if it has no such part.
+pub(crate) fn rewrite_in_as_exists(condition: &Expr, functions: Functions<'_>) -> Option<Expr> {
     match condition {
         Expr::Nested(inner) => rewrite_in_as_exists(inner, functions),
         Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
-            rewrite_in_as_exists(left, functions);
-            rewrite_in_as_exists(right, functions);
-        }
-        Expr::InSubquery { expr, subquery, negated: false }
-            if !functions.has_volatile_call(expr) =>
-        {
-            if let Some(fields) = row(expr, functions) {
-                let on_fields = equal(&subquery_row(fields.len()), fields);
-                let on_struct = compare_structs(fields, BinaryOperator::Eq);
-                *condition = exists_row(fields.len(), subquery, [on_fields, on_struct]);
+            match [left, right].map(|side| rewrite_in_as_exists(side, functions)) {
+                [None, None] => None,
+                [new_left, new_right] => Some(build::and(
+                    new_left.unwrap_or_else(|| left.as_ref().clone()),
+                    new_right.unwrap_or_else(|| right.as_ref().clone()),
+                )),
             }
         }
-        _ => {}
+        Expr::InSubquery { expr, subquery, negated: false } => {
+            let fields = row(expr, functions).filter(|_| !functions.has_volatile_call(expr))?;
+            let on_fields = equal(&subquery_row(fields.len()), fields);
+            let on_struct = compare_structs(fields, BinaryOperator::Eq);
+            Some(exists_row(fields.len(), subquery, [on_fields, on_struct]))
+        }
+        _ => None,
     }
 }
 

@@ -97,6 +97,7 @@ fn list_of(table: &TableFactor) -> Option<(String, Expr)> {
                 DataType::Timestamp(_, TimezoneInfo::Tz | TimezoneInfo::WithTimeZone)
             )
         }
+        Expr::Function(call) => is_called(call, "make_timestamptz"),
         _ => false,
     };
     let (name, args) = match table {

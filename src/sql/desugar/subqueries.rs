@@ -4,8 +4,9 @@ use datafusion::sql::sqlparser::ast::{Expr, GroupByExpr, Query, Select, SetExpr}
 
 use super::Functions;
 use crate::ast::build;
-use crate::ast::inspect::{expr_of, is_called};
+use crate::ast::inspect::expr_of;
 use crate::ast::visit::{has, has_outside_subqueries};
+use crate::built_in::list_called;
 
 /// Whether a SELECT has no DISTINCT, GROUP BY, HAVING or QUALIFY.
 fn is_plain(select: &Select) -> bool {
@@ -27,14 +28,17 @@ pub(super) fn inline_scalar_subquery(subquery: &Query, functions: Functions<'_>)
         && subquery.limit_clause.is_none()
         && subquery.fetch.is_none();
     let is_column = |expr: &Expr| matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
-    let is_window_or_unnest = |expr: &Expr| matches!(expr, Expr::Function(call) if call.over.is_some() || is_called(call, "unnest"));
+    let is_window_or_unnest = |expr: &Expr| {
+        let Expr::Function(call) = expr else { return false };
+        call.over.is_some() || list_called(call).iter().any(|name| name == "unnest")
+    };
     let is_same = has_outside_subqueries(value, is_column)
         && !has(value, |part| functions.is_aggregate_call(part) || is_window_or_unnest(part))
         && functions.is_repeatable(value);
     (is_value && is_same).then(|| Expr::Nested(Box::new(value.clone())))
 }
 
-/// `x > ALL (SELECT t.y)` as `x > (SELECT t.y)`, before that subquery is inlined.
+/// `x > ALL (SELECT t.y)` as `x > (SELECT t.y)`.
 pub(super) fn quantified_value_as_comparison(
     expr: &Expr,
     functions: Functions<'_>,

@@ -4,12 +4,12 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, Query, SelectItem, SetExpr, TableFactor, TableWithJoins,
-    Visitor, VisitorMut,
+    VisitorMut,
 };
 
 use crate::ast::build;
 use crate::ast::inspect::{positional, unparenthesized};
-use crate::ast::visit::{walk, walk_mut};
+use crate::ast::visit::walk_mut;
 use crate::parser::markers::DIFF;
 use crate::statement::Statement;
 
@@ -19,21 +19,6 @@ pub struct Comparison {
     pub tables: [String; 2],
     /// Whether both sides select all columns.
     pub has_all_columns: bool,
-}
-
-/// The calls whose sides each pass on the columns of one table.
-pub fn find_comparisons(statement: &Statement) -> Vec<Comparison> {
-    struct Finder(Vec<Comparison>);
-    impl Visitor for Finder {
-        type Break = ();
-        fn pre_visit_table_factor(&mut self, table: &TableFactor) -> ControlFlow<()> {
-            self.0.extend(as_comparison(table));
-            ControlFlow::Continue(())
-        }
-    }
-    let mut finder = Finder(Vec::new());
-    let _ = walk(statement, &mut finder);
-    finder.0
 }
 
 /// Puts a column before the key of a comparison, if it has one.
@@ -62,7 +47,8 @@ pub fn extend_key(statement: &mut Statement, comparison: &Comparison, column: &s
     let _ = walk_mut(statement, &mut Extender(comparison, column));
 }
 
-fn as_comparison(table: &TableFactor) -> Option<Comparison> {
+/// The sides of a call, if each passes on the columns of one table.
+pub(crate) fn as_comparison(table: &TableFactor) -> Option<Comparison> {
     let TableFactor::Table { name, args: Some(call), .. } = table else { return None };
     if name.0.first()?.as_ident()?.value != DIFF {
         return None;

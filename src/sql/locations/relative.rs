@@ -1,9 +1,11 @@
 //! Relative locations in stored definitions, which must not depend on the working directory.
 
+use std::ops::ControlFlow;
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, FunctionArg, FunctionArgExpr, ObjectNamePart, Spanned, TableFactor,
+    VisitorMut,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use swath_common::platform::paths::{path_text, strip_home, with_slashes};
@@ -12,11 +14,10 @@ use swath_dataset::listing::is_stdin;
 use super::sources::takes_locations;
 use crate::ast::build;
 use crate::ast::inspect::text_in;
+use crate::ast::visit::walk_mut;
 use crate::desugar::derived_tables::{expand_table_names, parse_table_name};
 use crate::parser::location_parameters;
-use crate::parser::markers::{NESTED_STATEMENT, is_marker};
-use crate::statement::Statement;
-use crate::statement::table_names::visit_tables;
+use crate::statement::{Statement, nested};
 
 /// Where the relative locations of a definition start.
 #[derive(Debug, Clone, PartialEq)]
@@ -48,8 +49,8 @@ pub(crate) fn anchor_by_span<'a>(
     base_of: &'a dyn Fn(Span) -> Option<&'a BaseDirectory>,
     is_table: &'a dyn Fn(&str) -> bool,
 ) -> bool {
-    let mut anchor = Anchor { base_of, is_table, has_changed: false };
-    visit_tables(statement, &mut |table, _| anchor.anchor_table(table));
+    let mut anchor = Anchor { base_of, is_table, has_changed: false, nested_depth: 0 };
+    let _ = walk_mut(statement, &mut anchor);
     anchor.has_changed
 }
 
@@ -67,6 +68,23 @@ struct Anchor<'a> {
     base_of: &'a dyn Fn(Span) -> Option<&'a BaseDirectory>,
     is_table: &'a dyn Fn(&str) -> bool,
     has_changed: bool,
+    /// Above zero within a DESCRIBE or a SUMMARIZE.
+    nested_depth: usize,
+}
+
+impl VisitorMut for Anchor<'_> {
+    type Break = ();
+
+    fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
+        self.nested_depth += usize::from(nested::query_mut(table).is_some());
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
+        self.nested_depth -= usize::from(nested::query_mut(table).is_some());
+        self.anchor_table(table);
+        ControlFlow::Continue(())
+    }
 }
 
 impl Anchor<'_> {
@@ -75,8 +93,9 @@ impl Anchor<'_> {
             return None;
         }
         let location = with_slashes(location);
-        let (mut base, mut rest) =
-            ((self.base_of)(span)?.path.as_path(), location.trim_start_matches("./"));
+        let base = (self.base_of)(span).filter(|it| it.is_explicit || self.nested_depth == 0)?;
+        let mut base = base.path.as_path();
+        let mut rest = location.trim_start_matches("./");
         while let Some((below, parent)) = rest.strip_prefix("../").zip(base.parent()) {
             (base, rest) = (parent, below);
         }
@@ -141,13 +160,6 @@ impl Anchor<'_> {
                     self.anchor_argument(first);
                 } else if function == "query_table" || function == "summary" {
                     self.anchor_table_name(first, false);
-                } else if is_marker(&function, NESTED_STATEMENT)
-                    && let Expr::Value(text) = first
-                    && let Some(base) = (self.base_of)(text.span).filter(|it| it.is_explicit)
-                {
-                    // The statement is expanded when it runs, so it takes the directory with it.
-                    *first = build::array([first.clone(), build::text(path_text(&base.path))]);
-                    self.has_changed = true;
                 }
             }
         } else if let [ObjectNamePart::Identifier(ident)] = &mut name.0[..] {

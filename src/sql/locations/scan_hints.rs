@@ -3,26 +3,24 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, GroupByExpr, JoinConstraint, LimitClause, Query, Select, SelectItem, SetExpr,
-    TableFactor, TableWithJoins, Visitor, VisitorMut,
+    Expr, GroupByExpr, LimitClause, Query, Select, SelectItem, SetExpr, TableFactor, Visitor,
 };
 use swath_dataset::inspect::file_selection::ScanHints;
-use swath_functions::operators::compares;
 
 use crate::ast::inspect::{has_wildcard, is_called, passes_columns_on};
-use crate::ast::visit::{break_if, has, visit_relations, walk, walk_mut};
-use crate::binder::identifiers::{constraint_of, written_name};
+use crate::ast::visit::{break_if, walk};
 use crate::statement::Statement;
 use crate::statement::change::ChangeKind;
+use crate::survey::Surveyed;
 
 /// A higher limit reads so many files that finding the first ones saves little.
 const LIMIT_MAX: usize = 100_000;
 
 /// The hints for `statement`, which is all or part of the `whole` one that the user wrote.
-pub fn find_scan_hints(statement: &Statement, whole: &Statement) -> ScanHints {
-    let mut finder = Finder(ScanHints::default());
-    let _ = walk(statement, &mut finder);
-    finder.0.has_filter |=
+pub fn find_scan_hints(statement: &Surveyed, whole: &Statement) -> ScanHints {
+    let mut hints = statement.survey().hints.found;
+    let statement: &Statement = statement;
+    hints.has_filter |=
         matches!(statement, Statement::Change(it) if matches!(it.kind, ChangeKind::Filtered(_)));
     // A table or a file that is made from the first rows gets the columns of all files.
     let is_query = match whole {
@@ -34,7 +32,7 @@ pub fn find_scan_hints(statement: &Statement, whole: &Statement) -> ScanHints {
         Statement::Query(query) if is_query && returns_stored_rows(query) => first_row_count(query),
         _ => None,
     };
-    ScanHints { limit: finder.0.limit.filter(|_| is_query), preview_rows, ..finder.0 }
+    ScanHints { limit: hints.limit.filter(|_| is_query), preview_rows, ..hints }
 }
 
 /// Whether a query returns columns of all rows of one table, apart from its limit.
@@ -43,25 +41,41 @@ fn returns_stored_rows(query: &Query) -> bool {
     passes_columns_on(query) && select.selection.is_none() && select.qualify.is_none()
 }
 
-struct Finder(ScanHints);
+/// Collects what the clauses of queries suggest.
+#[derive(Default)]
+pub(crate) struct HintFinder {
+    found: ScanHints,
+    /// For each SELECT that is being visited, whether it has only one item.
+    has_one_item: Vec<bool>,
+}
 
-impl Visitor for Finder {
+impl Visitor for HintFinder {
     type Break = ();
 
     fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
-        self.0.limit = self.0.limit.max(first_row_count(query));
-        self.0.has_extreme |=
+        self.found.limit = self.found.limit.max(first_row_count(query));
+        self.found.has_extreme |=
             query.order_by.is_some() && query.limit_clause.is_some() && !has_wildcard(query);
         ControlFlow::Continue(())
     }
 
     fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<()> {
-        self.0.has_filter |= select.selection.is_some()
+        self.found.has_filter |= select.selection.is_some()
             || select.having.is_some()
             || select.qualify.is_some()
             || select.from.iter().any(|table| !table.joins.is_empty());
-        self.0.has_extreme |= select.projection.len() == 1
-            && has(&select.projection, |expr| calls(expr, "min") || calls(expr, "max"));
+        self.has_one_item.push(select.projection.len() == 1);
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_select(&mut self, _: &Select) -> ControlFlow<()> {
+        self.has_one_item.pop();
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+        self.found.has_extreme |=
+            self.has_one_item.last() == Some(&true) && (calls(expr, "min") || calls(expr, "max"));
         ControlFlow::Continue(())
     }
 }
@@ -130,67 +144,4 @@ pub fn picks_unnamed_columns(statement: &Statement) -> bool {
         }
     }
     walk(statement, &mut Picks).is_break()
-}
-
-/// The join keys of a statement that are not expressions.
-#[derive(Default)]
-pub struct NamedJoinKeys {
-    /// The keys of such a join depend on the columns of all files.
-    pub has_natural_join: bool,
-    /// The columns in USING clauses, in lower case.
-    pub using_columns: Vec<String>,
-}
-
-impl NamedJoinKeys {
-    pub fn find(statement: &mut Statement) -> Self {
-        let mut keys = NamedJoinKeys::default();
-        if let Some(ChangeKind::Filtered(change)) = statement.change_kind_mut() {
-            change.others.iter_mut().for_each(|table| keys.add(table));
-        }
-        let _ = walk_mut(statement, &mut keys);
-        keys
-    }
-
-    fn add(&mut self, table: &mut TableWithJoins) {
-        for constraint in table.joins.iter_mut().filter_map(constraint_of) {
-            self.has_natural_join |= *constraint == JoinConstraint::Natural;
-            if let JoinConstraint::Using(columns) = constraint {
-                self.using_columns.extend(columns.iter().map(|it| written_name(it).to_lowercase()));
-            }
-        }
-    }
-}
-
-impl VisitorMut for NamedJoinKeys {
-    type Break = ();
-
-    fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
-        select.from.iter_mut().for_each(|table| self.add(table));
-        ControlFlow::Continue(())
-    }
-
-    fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
-        if let TableFactor::NestedJoin { table_with_joins, .. } = table {
-            self.add(table_with_joins);
-        }
-        ControlFlow::Continue(())
-    }
-}
-
-/// Whether a statement reads several tables or one several times, or compares the columns of one.
-pub fn may_compare_columns(statement: &Statement) -> bool {
-    let mut count = 0;
-    let found = visit_relations(statement, |_| {
-        count += 1;
-        break_if(count > 1)
-    });
-    let is_column = |expr: &Expr| matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
-    found.is_break()
-        || has(statement, |expr| match expr {
-            Expr::BinaryOp { left, op, right } if compares(op) => {
-                is_column(left) && is_column(right)
-            }
-            Expr::IsDistinctFrom(..) | Expr::IsNotDistinctFrom(..) => true,
-            _ => false,
-        })
 }

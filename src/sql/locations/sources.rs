@@ -1,5 +1,5 @@
-//! Table binding: replaces each location in FROM with the name of a table that the session then
-//! opens, and inlines views.
+//! Table binding: resolves the names, views, locations and values of a statement as it meets them.
+//! Each location becomes the name of a table that the session then opens.
 //!
 //! ```text
 //! FROM 'sales/**/*.csv'              ->  FROM "__swath_1" AS "sales"
@@ -10,13 +10,14 @@
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
-use std::path::{MAIN_SEPARATOR, Path};
-use std::sync::LazyLock;
+use std::path::MAIN_SEPARATOR;
+use std::sync::{Arc, LazyLock};
 
 use datafusion::common::TableReference;
 use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, DataType as SqlType, Expr, FunctionArg, FunctionArgExpr, Ident,
-    ObjectName, ObjectNamePart, Query, TableFactor, UnaryOperator, Value, VisitorMut,
+    ObjectName, ObjectNamePart, Query, TableFactor, TableFunctionArgs, UnaryOperator, Value,
+    VisitorMut,
 };
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::units::format_count;
@@ -28,16 +29,16 @@ use swath_functions::annotation;
 
 use super::view_location::only_source;
 use crate::ast::build;
-use crate::ast::inspect::{args_of_call, positional, text_in};
-use crate::ast::visit::{flow, result, visit_expressions_mut, walk_mut};
+use crate::ast::inspect::{args_of_call, positional};
+use crate::ast::visit::{Both, flow, result, visit_expressions_mut, walk_mut};
 use crate::binder::identifiers::{name_parts, view_key};
-use crate::desugar::derived_tables;
-use crate::parser::markers::{NESTED_STATEMENT, PREFIX, is_marker};
-use crate::parser::parse;
-use crate::statement::Statement;
+use crate::desugar::{Clauses, derived_tables};
+use crate::parser::markers::PREFIX;
 use crate::statement::table_names::{
-    CteScopes, change_references, other_schema, qualify_references, visit_tables,
+    CteScopes, change_references, other_schema, qualify_references,
 };
+use crate::statement::{Statement, nested};
+use crate::types::type_names::bind_time_zone;
 
 /// Whether `table` replaces a location, as `"__swath_1"` does.
 pub(crate) fn is_location_table(table: &TableReference) -> bool {
@@ -59,6 +60,8 @@ pub struct Source {
     pub written_options: Vec<(String, String)>,
     /// How the statement uses it.
     pub purpose: Purpose,
+    /// Set for [`Purpose::Answer`].
+    pub statement: Option<Arc<Statement>>,
 }
 
 impl Source {
@@ -71,6 +74,7 @@ impl Source {
             options: ReadOptions::default(),
             written_options: Vec::new(),
             purpose: Purpose::Read,
+            statement: None,
         }
     }
 }
@@ -103,9 +107,6 @@ const BEFORE_READ_FUNCTIONS: [&str; 18] = [
 const AFTER_READ_FUNCTIONS: [&str; 6] =
     ["read_blob", "read_json_objects", "read_text", "rejects", SHEETS, "sniff"];
 
-/// A table function of the program takes precedence over these, which the first release lacked.
-const YIELDING_FUNCTIONS: [&str; 4] = ["loads", "read_avro", SHEETS, "sqlite_scan"];
-
 /// How a statement uses a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
@@ -133,8 +134,7 @@ pub enum Purpose {
     Loads,
     /// The rows of a materialized view. The location is the name of the view.
     MaterializedView,
-    /// The result of a nested statement, as in `FROM (DESCRIBE t)`. The locations are its SQL text
-    /// and, in a stored definition, its base directory.
+    /// The result of a nested statement, as in `FROM (DESCRIBE t)`. It has no locations.
     Answer,
     /// A table of PostgreSQL. The locations are that of an attached table, or the arguments of
     /// `postgres_scan`, or those of `postgres_query`.
@@ -159,7 +159,6 @@ impl Purpose {
             "parquet_metadata" => Some(Purpose::Parquet),
             "history" => Some(Purpose::History),
             "loads" => Some(Purpose::Loads),
-            _ if is_marker(name, NESTED_STATEMENT) => Some(Purpose::Answer),
             _ => ListedFunction::named(name).map(Purpose::Listed),
         }
     }
@@ -167,8 +166,7 @@ impl Purpose {
 
 /// Whether the first argument of the table function with this lower-case name is a location.
 pub fn takes_locations(function: &str) -> bool {
-    Purpose::from_function(function).is_some_and(|purpose| purpose != Purpose::Answer)
-        || ReadOptions::for_function(function).is_some()
+    Purpose::from_function(function).is_some() || ReadOptions::for_function(function).is_some()
 }
 
 /// Whether the table function with this lower-case name reads only CSV.
@@ -180,20 +178,22 @@ pub(crate) fn is_csv_reader(function: &str) -> bool {
 pub struct Context<'a> {
     /// Whether a table or view of that name exists, in any case.
     pub table_exists: &'a dyn Fn(&str) -> bool,
-    /// Whether the program has registered a table function of that name.
-    pub is_registered: &'a dyn Fn(&str) -> bool,
+    /// Applies the search path to a name. It is told whether a CTE has the unqualified name.
+    pub resolve_name: &'a dyn Fn(&mut ObjectName, bool) -> Result<()>,
     /// The query of a view, by lower-case name.
     pub view: &'a dyn Fn(&str) -> Result<Option<Query>>,
     /// Whether a view is read from its stored rows instead of being replaced by its query.
     pub is_materialized: &'a dyn Fn(&str) -> bool,
     /// What to read for a table in an attached database. It has no ID or table name yet.
     pub attached: &'a dyn Fn(&ObjectName) -> Option<Source>,
-    /// Whether USE or `SET search_path` is in effect.
-    pub has_search_path: bool,
+    /// The time zone of the session.
+    pub time_zone: &'a str,
     /// The options under which locations have had rows rejected.
     pub rejecting: &'a dyn Fn(&[String]) -> Option<ReadOptions>,
     /// Options that are set for all locations, by name.
     pub defaults: &'a [(String, OptionValue)],
+    /// Replaces a parameter by its value, and leaves other expressions alone.
+    pub bind_parameter: &'a dyn Fn(&mut Expr) -> Result<()>,
     /// Replaces a call such as `getenv('HOME')` by its value, and leaves other expressions alone.
     pub bind_session_function: &'a dyn Fn(&mut Expr) -> Result<()>,
     /// Parses the name of a SQL type.
@@ -202,11 +202,13 @@ pub struct Context<'a> {
     pub next_id: &'a mut dyn FnMut() -> u64,
 }
 
-/// Replaces the locations in a statement and returns them.
+/// Resolves a statement whose macros are expanded, and returns its locations.
 ///
 /// # Errors
-/// When a table function has invalid arguments.
+/// When a table function has invalid arguments, or a parameter no value.
 pub fn bind(statement: &mut Statement, context: Context<'_>) -> Result<Vec<Source>> {
+    let zone = context.time_zone;
+    statement.column_types_mut().into_iter().for_each(|it| bind_time_zone(it, zone));
     let mut binder = Binder {
         context,
         sources: Vec::new(),
@@ -214,7 +216,7 @@ pub fn bind(statement: &mut Statement, context: Context<'_>) -> Result<Vec<Sourc
         views: 0,
         attached_names: Vec::new(),
     };
-    result(walk_mut(statement, &mut binder))?;
+    result(walk_mut(statement, &mut Both(&mut binder, &mut Clauses::new(zone))))?;
     for name in &binder.attached_names {
         unqualify_attached_columns(statement, name);
     }
@@ -269,6 +271,15 @@ impl VisitorMut for Binder<'_> {
     fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         flow(self.replace(table))
     }
+
+    // The value is visited in turn.
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        flow((self.context.bind_parameter)(expr))
+    }
+
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        flow((self.context.bind_session_function)(expr))
+    }
 }
 
 impl Binder<'_> {
@@ -293,9 +304,6 @@ impl Binder<'_> {
         });
         // A view does not see the CTEs around its name.
         qualify_references(&mut query, &|table| self.ctes.contains(table));
-        if self.context.has_search_path {
-            check_no_nested_statement(&query)?;
-        }
         let is_materialized = (self.context.is_materialized)(&lower);
         if !is_materialized && let Some((source, args)) = only_source(&query) {
             let written_sample = sample.take();
@@ -336,25 +344,72 @@ impl Binder<'_> {
             .hint("store the rows of an inner view with CREATE TABLE AS, or materialize it")
     }
 
+    /// Applies the search path to a name, unless it is that of a CTE.
+    fn resolve_name(&self, name: &mut ObjectName) -> Result<()> {
+        let has_cte = name_parts(name).last().is_some_and(|table| self.ctes.contains(table));
+        if has_cte && name.0.len() == 1 {
+            return Ok(());
+        }
+        (self.context.resolve_name)(name, has_cte)
+    }
+
+    /// Gives values to the arguments of a table function, which decide what it reads.
+    fn bind_arguments(&self, args: &mut Vec<FunctionArg>) -> Result<()> {
+        result(visit_expressions_mut(args, |expr| {
+            flow((self.context.bind_parameter)(expr))?;
+            flow((self.context.bind_session_function)(expr))
+        }))
+    }
+
+    /// Replaces a statement such as `(DESCRIBE t)` by the table that will have its result.
+    fn replace_statement(&mut self, table: &mut TableFactor) {
+        let Some(statement) = nested::to_statement(table) else { return };
+        let TableFactor::Table { name, args, .. } = table else { return };
+        let id = (self.context.next_id)();
+        let source = Source {
+            id,
+            table: format!("{PREFIX}{id}"),
+            locations: Vec::new(),
+            purpose: Purpose::Answer,
+            statement: Some(Arc::new(statement)),
+            ..Source::at("")
+        };
+        *name = build::name(&source.table).into();
+        *args = None;
+        self.sources.push((source, None));
+    }
+
     fn replace(&mut self, table: &mut TableFactor) -> Result<()> {
+        match table {
+            TableFactor::Table { name, args: None, .. } => self.resolve_name(name)?,
+            TableFactor::Table { args: Some(TableFunctionArgs { args, .. }), .. }
+            | TableFactor::Function { args, .. } => self.bind_arguments(args)?,
+            _ => return Ok(()),
+        }
+        self.replace_statement(table);
         let attached = |name: &ObjectName| {
             let source = (self.context.attached)(name)?;
             let is_iceberg =
                 source.purpose == Purpose::Read && source.options.format.table.is_none();
             is_iceberg.then(|| source.locations.concat())
         };
-        super::view_location::inline_location(table, &attached, &|name| {
-            let is_other =
-                self.ctes.contains(&Ident::new(name)) || (self.context.is_materialized)(name);
-            (self.context.view)(name).ok()?.filter(|_| !is_other)
-        })?;
+        super::view_location::inline_location(
+            table,
+            &|name| self.resolve_name(name),
+            &attached,
+            &|name| {
+                let is_other =
+                    self.ctes.contains(&Ident::new(name)) || (self.context.is_materialized)(name);
+                (self.context.view)(name).ok()?.filter(|_| !is_other)
+            },
+        )?;
         if self.expand_view(table)? || derived_tables::expand(table)? {
             return Ok(());
         }
         let TableFactor::Table { name, alias, args, .. } = table else { return Ok(()) };
         let (mut purpose, mut call) = (Purpose::Read, None);
         let (locations, options) = match args {
-            Some(args) if let Some(arguments) = self.postgres_arguments(name, &args.args)? => {
+            Some(args) if let Some(arguments) = postgres_arguments(name, &args.args)? => {
                 let default_alias = arguments.get(2).cloned().unwrap_or_else(|| name.to_string());
                 *alias = alias.take().or_else(|| Some(build::alias(build::name(default_alias))));
                 purpose = Purpose::Postgres;
@@ -362,11 +417,6 @@ impl Binder<'_> {
             }
             Some(args) => {
                 let function = name.to_string().to_lowercase();
-                if YIELDING_FUNCTIONS.contains(&function.as_str())
-                    && (self.context.is_registered)(&function)
-                {
-                    return Ok(());
-                }
                 let options = if let Some(found) = Purpose::from_function(&function) {
                     purpose = found;
                     match found {
@@ -381,16 +431,11 @@ impl Binder<'_> {
                 } else {
                     return Ok(());
                 };
-                let bind = self.context.bind_session_function;
-                result(visit_expressions_mut(&mut args.args, |expr| flow(bind(expr))))?;
                 let (locations, mut options) =
                     self.call(&function, &args.args, options, &mut purpose)?;
                 if purpose == Purpose::SniffCsv && args.args.len() > 1 {
                     let written: Vec<_> = args.args[1..].iter().map(ToString::to_string).collect();
                     options.as_written = Some(written.join(", "));
-                }
-                if purpose == Purpose::Answer {
-                    self.check_nested_statement(&locations)?;
                 }
                 let is_bare = purpose == Purpose::Rejects && args.args.len() == 1;
                 let earlier = is_bare.then(|| (self.context.rejecting)(&locations)).flatten();
@@ -425,56 +470,6 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// The arguments of `postgres_scan` or `postgres_query`; `None` for another function. The error
-    /// quotes none, because one may have a password.
-    fn postgres_arguments(
-        &self,
-        function: &ObjectName,
-        args: &[FunctionArg],
-    ) -> Result<Option<Vec<String>>> {
-        let function = function.to_string().to_lowercase();
-        let (count, usage) = match function.as_str() {
-            _ if (self.context.is_registered)(&function) => return Ok(None),
-            "postgres_query" => (2, "'attached database', 'SELECT ...'"),
-            "postgres_scan" | "postgres_scan_pushdown" => {
-                (3, "'postgresql://user@host/database', 'schema', 'table'")
-            }
-            _ => return Ok(None),
-        };
-        match args.iter().map(|arg| text_of(positional(arg)?)).collect::<Option<Vec<_>>>() {
-            Some(arguments) if arguments.len() == count => Ok(Some(arguments)),
-            _ => Err(Error::sql(format!("{function} requires {count} constant strings"))
-                .hint(format!("use {function}({usage})"))),
-        }
-    }
-
-    /// Rejects a nested statement that would change something, or that names an enclosing CTE,
-    /// which it cannot see.
-    fn check_nested_statement(&self, statement: &[String]) -> Result<()> {
-        let text = statement[0].to_lowercase();
-        let is_separator = |c: char| !c.is_alphanumeric() && c != '_';
-        let verb = text.split(is_separator).next().unwrap_or_default();
-        // Directories can have any name. With a base directory, any string may be one.
-        let parts = text.split('\'').step_by(if statement.len() > 1 { 2 } else { 1 });
-        let parts = parts.filter(|part| !Path::new(part).is_absolute());
-        let mut words = parts.flat_map(|part| part.split(is_separator)).skip(1);
-        let is_single = !text.contains(';') || parse(&statement[0]).is_ok_and(|all| all.len() == 1);
-        if !["describe", "desc", "summarize", "show"].contains(&verb) || !is_single {
-            return Err(Error::sql(format!("{verb} cannot be used as a table"))
-                .hint("use FROM (DESCRIBE t), FROM (SUMMARIZE t) or FROM (SHOW TABLES)"));
-        }
-        match words.find(|word| self.ctes.contains(&Ident::new(*word))) {
-            Some(table) => Err(Error::sql(format!(
-                "{verb} cannot reference `{table}` from an enclosing WITH clause"
-            ))
-            .with_code(ErrorCode::FeatureNotSupported)
-            .hint(format!(
-                "move the WITH clause inside: {verb} WITH {table} AS (...) SELECT * FROM {table}"
-            ))),
-            None => Ok(()),
-        }
-    }
-
     fn defaults(&self, mut options: ReadOptions) -> Result<ReadOptions> {
         for (name, value) in self.context.defaults {
             options.set(name, value, self.context.parse_type)?;
@@ -506,8 +501,15 @@ impl Binder<'_> {
             written_options.retain(|(name, _)| name != "table");
             written_options.insert(0, ("table".into(), build::text(table).to_string()));
         }
-        let source =
-            Source { id, table: table.clone(), locations, options, written_options, purpose };
+        let source = Source {
+            id,
+            table: table.clone(),
+            locations,
+            options,
+            written_options,
+            purpose,
+            statement: None,
+        };
         self.sources.push((source, call));
         table
     }
@@ -614,42 +616,22 @@ fn as_option(argument: &FunctionArg) -> Option<(String, &Expr)> {
     }
 }
 
-/// Checks a view under a search path. `(DESCRIBE t)` is held as a string, so its names cannot be
-/// pinned.
-pub fn check_no_nested_statement(view: &Query) -> Result<()> {
-    let mut is_found = false;
-    visit_tables(&mut view.clone(), &mut |it, _| is_found |= parse_nested_statement(it).is_some());
-    if !is_found {
-        return Ok(());
-    }
-    Err(Error::unsupported("a view over DESCRIBE, SUMMARIZE or SHOW under a search path")
-        .hint("RESET search_path, and qualify the table with its schema"))
-}
-
-/// The statement that a table holds as a string, if it is one such as `(DESCRIBE t)`.
-pub(crate) fn parse_nested_statement(table: &TableFactor) -> Option<Statement> {
-    let TableFactor::Table { name, args: Some(args), .. } = table else { return None };
-    let argument = args.args.first().filter(|_| is_marker(&name.to_string(), NESTED_STATEMENT))?;
-    let text = match positional(argument)? {
-        Expr::Array(with_base) => with_base.elem.first()?,
-        text => text,
-    };
-    let mut statements = parse(text_in(text)?).ok()?;
-    statements.pop().filter(|_| statements.is_empty())
-}
-
-/// The queries that a view describes or summarizes, apart from those nested in them.
-pub fn nested_queries(mut view: Query) -> Vec<Query> {
-    let mut queries = Vec::new();
-    visit_tables(&mut view, &mut |table, _| {
-        if let Some(Statement::Describe(mut query) | Statement::Summarize(mut query)) =
-            parse_nested_statement(table)
-        {
-            derived_tables::expand_table_names(&mut *query);
-            queries.push(*query);
+/// The arguments of `postgres_scan` or `postgres_query`; `None` for another function. The error
+/// quotes none, because one may have a password.
+fn postgres_arguments(function: &ObjectName, args: &[FunctionArg]) -> Result<Option<Vec<String>>> {
+    let function = function.to_string().to_lowercase();
+    let (count, usage) = match function.as_str() {
+        "postgres_query" => (2, "'attached database', 'SELECT ...'"),
+        "postgres_scan" | "postgres_scan_pushdown" => {
+            (3, "'postgresql://user@host/database', 'schema', 'table'")
         }
-    });
-    queries
+        _ => return Ok(None),
+    };
+    match args.iter().map(|arg| text_of(positional(arg)?)).collect::<Option<Vec<_>>>() {
+        Some(arguments) if arguments.len() == count => Ok(Some(arguments)),
+        _ => Err(Error::sql(format!("{function} requires {count} constant strings"))
+            .hint(format!("use {function}({usage})"))),
+    }
 }
 
 fn needs_path(function: &str) -> Error {
@@ -755,8 +737,9 @@ mod tests {
         let context = Context {
             bind_session_function: &|_| Ok(()),
             is_materialized: &|_| false,
-            has_search_path: false,
-            is_registered: &|_| false,
+            resolve_name: &|_, _| Ok(()),
+            time_zone: swath_common::time_zone::UTC,
+            bind_parameter: &|_| Ok(()),
             attached: &|_| None,
             rejecting: &|_| None,
             table_exists: &|name| name == "known",

@@ -40,6 +40,7 @@ pub fn find_location(name: &ObjectName, view: &dyn Fn(&str) -> Option<Query>) ->
 /// and in `history(...)` by its location. Older catalogs have `delta_scan` for the former.
 pub(super) fn inline_location(
     table: &mut TableFactor,
+    resolve_name: &dyn Fn(&mut ObjectName) -> Result<()>,
     attached: &dyn Fn(&ObjectName) -> Option<String>,
     view: &dyn Fn(&str) -> Option<Query>,
 ) -> Result<()> {
@@ -55,6 +56,8 @@ pub(super) fn inline_location(
         }
         && let Some((subject, None)) = only_table(query)
     {
+        let subject = &mut subject.clone();
+        resolve_name(subject)?;
         let location =
             attached(subject).or_else(|| find_location(subject, view)).ok_or_else(|| {
                 Error::sql(format!(

@@ -5,16 +5,13 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, MacroArg,
-    ObjectName, TableFactor, VisitMut, VisitorMut,
+    ObjectName, VisitMut, VisitorMut,
 };
 use swath_common::error::{Error, ErrorCode, Result};
 
-use crate::ast::build;
 use crate::ast::inspect::positional;
-use crate::ast::visit::{visit_expressions_mut, walk_mut};
+use crate::ast::visit::walk_mut;
 use crate::binder::identifiers::name_parts;
-use crate::locations::sources::parse_nested_statement;
-use crate::statement::Statement;
 use crate::statement::merge::visible_name;
 use crate::statement::table_names::visit_tables;
 
@@ -164,26 +161,6 @@ impl VisitorMut for Substitution {
         };
         if let Some(replacement) = replacement {
             *expr = replacement;
-        }
-        ControlFlow::Continue(())
-    }
-
-    /// A table such as `(DESCRIBE ...)` holds its statement as its first string.
-    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
-        let (verb, mut query) = match parse_nested_statement(table) {
-            Some(Statement::Describe(query)) => ("DESCRIBE", query),
-            Some(Statement::Summarize(query)) => ("SUMMARIZE", query),
-            _ => return ControlFlow::Continue(()),
-        };
-        let written = query.clone();
-        walk_mut(&mut query, self)?;
-        if query != written {
-            let _ = visit_expressions_mut(table, |expr| {
-                let Expr::Value(text) = expr else { return ControlFlow::Continue(()) };
-                // The span stays, because it tells the base directory.
-                text.value = build::text_value(format!("{verb} {query}"));
-                ControlFlow::Break(())
-            });
         }
         ControlFlow::Continue(())
     }

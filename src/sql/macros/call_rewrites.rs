@@ -1,19 +1,13 @@
-//! Call rewrites that a macro definition cannot express: method chaining, variadic aliases,
-//! ordered-set aggregates, and calls in which a literal selects the function.
-//!
-//! They run during macro expansion because their results may be calls of macros.
+//! Syntax that stands for a call, or for a part of one. It takes the form of a call before macros
+//! are looked up.
 
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, DataType as SqlType, DuplicateTreatment, Expr, Function, FunctionArg,
-    FunctionArgExpr, FunctionArgumentClause, FunctionArguments, Ident, ObjectName,
+    AccessExpr, DataType as SqlType, Expr, Function, FunctionArg, FunctionArgExpr,
+    FunctionArgumentClause, FunctionArguments, ObjectName,
 };
-use swath_common::error::{Error, ErrorCode, Result};
-use swath_functions::list::aggregate::{AGGREGATES, QUANTILE};
-use swath_functions::registry::{Property, has_property};
-use swath_functions::string::regexp_extract::NAMED_GROUPS;
+use swath_functions::datetime::parts::KERNEL_PARTS;
 use swath_functions::window::general::Positional;
 
-use super::builtin::find_builtin;
 use crate::ast::build;
 use crate::ast::inspect::{text_in, unparenthesized};
 use crate::binder::identifiers::name_parts;
@@ -107,169 +101,14 @@ fn last_call(mut expr: &mut Expr) -> Option<&mut Function> {
     }
 }
 
-/// Resolves the aliases of variadic functions, which cannot be macros.
-pub(super) fn resolve_variadic_alias(function: &mut Function) {
-    let name = match function.name.to_string().to_lowercase().as_str() {
-        "array_value" | "list_value" | "list_pack" => "make_array",
-        "array_zip" | "list_zip" => "arrays_zip",
-        "grouping_id" => "grouping",
-        "ucase" => "upper",
-        "lcase" => "lower",
-        _ => return,
-    };
-    function.name = ObjectName::from(vec![Ident::new(name)]);
-}
-
-/// Rewrites the ordered-set aggregates that DataFusion accepts only in another form:
-/// `percentile_disc(q) WITHIN GROUP (ORDER BY x)`, `listagg(x, ', ') WITHIN GROUP (ORDER BY y)`,
-/// `mode() WITHIN GROUP (ORDER BY x)`, `mode(x ORDER BY y)`, and `percentile_cont` as a window
-/// function.
-pub(super) fn rewrite_ordered_set(function: &mut Function) {
-    let name = function.name.to_string().to_lowercase();
-    if let ("mode", [ordered], FunctionArguments::List(list)) =
-        (name.as_str(), &function.within_group[..], &mut function.args)
-        && list.args.is_empty()
-    {
-        list.args.push(FunctionArg::Unnamed(FunctionArgExpr::Expr(ordered.expr.clone())));
-        if ordered.options.asc == Some(false) {
-            // The order decides between values that are equally frequent.
-            list.clauses.push(FunctionArgumentClause::OrderBy(vec![ordered.clone()]));
-        }
-        function.within_group.clear();
+/// Rewrites `extract(part FROM x)` to `date_part('part', x)` if the kernel may not know the part.
+pub(super) fn rewrite_extract(expr: &mut Expr) {
+    let Expr::Extract { field, expr: from, .. } = expr else { return };
+    let written = field.to_string().to_lowercase();
+    if !KERNEL_PARTS.contains(&written.as_str()) {
+        let part = build::text(written.trim_matches(['\'', '"']));
+        *expr = build::call("date_part", [part, from.as_ref().clone()]);
     }
-    if let ("mode", FunctionArguments::List(list)) = (name.as_str(), &function.args)
-        && let ([_], [FunctionArgumentClause::OrderBy(_)]) = (&list.args[..], &list.clauses[..])
-    {
-        function.name = build::object_name("mode_in_order");
-        return;
-    }
-    if has_property(name.as_str(), Property::CollectsValues)
-        && !function.within_group.is_empty()
-        && let FunctionArguments::List(list) = &mut function.args
-    {
-        let order = std::mem::take(&mut function.within_group);
-        list.clauses.push(FunctionArgumentClause::OrderBy(order));
-        return;
-    }
-    if let ("quantile_disc", FunctionArguments::List(list)) = (name.as_str(), &mut function.args)
-        && let [FunctionArgumentClause::OrderBy(order)] = &list.clauses[..]
-    {
-        // The values are the sort key, so only the direction matters.
-        if matches!(&order[..], [one] if one.options.asc == Some(false)) {
-            function.name = ObjectName::from(vec![Ident::new("quantile_disc_from_above")]);
-        }
-        list.clauses.clear();
-        return;
-    }
-    let is_down = matches!(&function.within_group[..], [one] if one.options.asc == Some(false));
-    let new = match (name.as_str(), &function.over) {
-        ("percentile_disc", _) if is_down => "quantile_disc_from_above",
-        ("percentile_disc", _) => "quantile_disc",
-        ("percentile_cont", Some(_)) if !is_down => "percentile_cont",
-        _ => return,
-    };
-    if let ([ordered], FunctionArguments::List(list)) =
-        (&function.within_group[..], &mut function.args)
-        && list.args.len() == 1
-    {
-        let values = FunctionArg::Unnamed(FunctionArgExpr::Expr(ordered.expr.clone()));
-        list.args.insert(0, values);
-        function.name = ObjectName::from(vec![Ident::new(new)]);
-        function.within_group.clear();
-    }
-}
-
-/// Rewrites `list_aggregate(x, 'sum')` to `list_sum(x)`.
-pub(super) fn rewrite_list_aggregate(function: &mut Function) -> Result<()> {
-    let name = function.name.to_string().to_lowercase();
-    let is_list_aggregate =
-        ["list_aggregate", "list_aggr", "array_aggregate", "array_aggr"].contains(&name.as_str());
-    let (true, FunctionArguments::List(list)) = (is_list_aggregate, &mut function.args) else {
-        return Ok(());
-    };
-    let [_, FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(aggregate))), rest @ ..] =
-        &list.args[..]
-    else {
-        return Ok(());
-    };
-    let aggregate = aggregate.value.clone().into_string().unwrap_or_default().to_lowercase();
-    let list_function = match aggregate.as_str() {
-        "group_concat" | "listagg" => "list_string_agg".to_string(),
-        other => format!("list_{other}"),
-    };
-    let is_known = rest.is_empty() && AGGREGATES.contains(&aggregate.as_str())
-        || rest.len() == 1 && aggregate == QUANTILE
-        || find_builtin(&list_function, 1 + rest.len()).is_some();
-    if !is_known {
-        return Err(Error::sql(format!("{name} does not support the aggregate '{aggregate}'"))
-            .with_code(ErrorCode::InvalidParameterValue)
-            .hint(
-                "use 'sum', 'avg', 'median', 'min', 'max', 'count', 'string_agg' or 'any_value'",
-            ));
-    }
-    list.args.remove(1);
-    function.name = ObjectName::from(vec![Ident::new(list_function)]);
-    Ok(())
-}
-
-/// Gives a call with DISTINCT the macro for that, if its function has one. The ordinary macro of
-/// `weighted_avg` would remove repeated products instead of repeated rows.
-pub(super) fn choose_distinct_macro(function: &mut Function) {
-    let FunctionArguments::List(list) = &function.args else { return };
-    if list.duplicate_treatment != Some(DuplicateTreatment::Distinct) {
-        return;
-    }
-    let name = format!("swath_distinct_{}", function.name.to_string().to_lowercase());
-    if find_builtin(&name, list.args.len()).is_some() {
-        function.name = build::object_name(&name);
-    }
-}
-
-/// Rewrites `quantile_cont(x, [0.1, 0.9])` to a list with one call per fraction. Without values,
-/// the result is NULL instead of a list of NULLs.
-pub(super) fn split_quantile_list(function: &Function) -> Option<Expr> {
-    let FunctionArguments::List(list) = &function.args else { return None };
-    let FunctionArg::Unnamed(FunctionArgExpr::Expr(last)) = list.args.last()? else { return None };
-    let Expr::Array(fractions) = last else { return None };
-    let is_quantile = has_property(&function.name.to_string().to_lowercase(), Property::Quantile);
-    if !is_quantile || list.args.len() + function.within_group.len() != 2 {
-        return None;
-    }
-    let call = |fraction: &Expr| {
-        let mut call = function.clone();
-        if let FunctionArguments::List(list) = &mut call.args {
-            list.args.pop();
-            list.args.push(build::argument(fraction.clone()));
-        }
-        Expr::Function(call)
-    };
-    // This call also makes the query an aggregation if the list is empty.
-    let has_values =
-        build::is_not_null(call(fractions.elem.first().unwrap_or(&build::number(0.5))));
-    Some(build::case([(has_values, build::array(fractions.elem.iter().map(call)))], None))
-}
-
-/// Rewrites `regexp_extract(string, pattern, ['a', 'b'] [, options])` to a struct with one field
-/// per group, and the same call of `regexp_extract_all` to a list of such structs.
-pub(super) fn extract_named_groups(function: &str, args: &[Expr], names: &[Expr]) -> Expr {
-    const MATCH: &str = "__swath_match";
-    let group = |idx: usize| {
-        let mut args = args.to_vec();
-        args[2] = build::number(idx + 1);
-        build::call(function, args)
-    };
-    let record = |value: &dyn Fn(usize) -> Expr| {
-        let fields = names.iter().enumerate().flat_map(|(idx, name)| [name.clone(), value(idx)]);
-        build::call("named_struct", fields)
-    };
-    if function == "regexp_extract" {
-        return build::call(NAMED_GROUPS, [record(&group)]);
-    }
-    let matches = build::call("arrays_zip", (0..names.len()).map(group));
-    let field = |idx: usize| {
-        build::call("struct_extract", [build::identifier(MATCH), build::number(idx + 1)])
-    };
-    build::call("list_transform", [matches, build::lambda(MATCH, record(&field))])
 }
 
 /// Gives its type to a step of `range` or `generate_series` that is written as `'1 day'`.

@@ -75,7 +75,7 @@ impl DefaultOrder {
     }
 
     /// Makes the order of all sort keys explicit.
-    pub(crate) fn fill_sort_keys(self, tree: &mut impl VisitMut) {
+    fn fill_sort_keys(self, tree: &mut impl VisitMut) {
         let _ = change_sort_keys::<()>(tree, &mut |key| {
             let is_ascending = *key.options.asc.get_or_insert(!self.is_descending);
             key.options.nulls_first.get_or_insert(self.nulls.is_first(is_ascending));

@@ -8,37 +8,36 @@ use std::sync::Arc;
 
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, DataType as SqlType, Expr, Function, FunctionArg, FunctionArgExpr,
-    FunctionArgumentClause, FunctionArguments, Ident, MacroDefinition, NullTreatment, ObjectName,
-    Spanned, TableFactor, ValueWithSpan, VisitorMut, WindowFrame, WindowFrameBound,
-    WindowFrameUnits, WindowType,
+    FunctionArguments, Ident, MacroDefinition, ObjectName, Query, Spanned, TableFactor, Value,
+    Visit, VisitorMut,
 };
-use datafusion::sql::sqlparser::tokenizer::Location;
-use swath_common::error::{Detail, Error, ErrorCode, Place, Result};
+use swath_common::error::{Error, ErrorCode, Result};
+use swath_common::notes::Notes;
 use swath_functions::registry::{Property, has_property};
 
 use super::arguments::{check_names, plain_args, split_args, substitute_args};
-use super::builtin::find_builtin;
 use super::call_rewrites::{
-    cast_series_step, choose_distinct_macro, extract_named_groups, hoist_null_treatment,
-    resolve_variadic_alias, rewrite_list_aggregate, rewrite_method_chain, rewrite_ordered_set,
-    split_quantile_list,
+    cast_series_step, hoist_null_treatment, rewrite_extract, rewrite_method_chain,
 };
-use super::date_parts::{self, extraction_macro, rewrite_extract};
 use super::origins::Origins;
 use super::query_function::{as_subquery, constant_text, fold_argument, parse_query};
-use super::switch::rewrite_switch;
 use super::variables::variable_value;
 use super::{DefaultOrder, Macro, Macros, hygiene};
 use crate::ast::build;
+use crate::ast::call_clauses::push_down_clauses;
 use crate::ast::call_sites::is_written;
-use crate::ast::inspect::{arguments, is_called, only_arg, unparenthesized};
-use crate::ast::visit::{flow, has, result, visit_expressions_mut, walk_mut};
-use crate::binder::has_columns;
+use crate::ast::inspect::{arguments, is_called, only_arg, text_in, unparenthesized};
+use crate::ast::visit::{alias_mut, flow, has, result, walk_mut};
 use crate::binder::identifiers::{name_parts, written_name};
-use crate::desugar::BY_TYPE;
-use crate::parser::markers::{DIFF, UNPACK};
-use crate::statement::Statement;
+use crate::binder::{has_columns, is_columns};
+use crate::built_in::list_called;
+use crate::desugar::item_names;
+use crate::differences::{remark_on_expr, remark_on_syntax, remark_on_type};
+use crate::error_span::locate_call;
+use crate::params::{self, Params};
+use crate::parser::markers::{DIFF, MACRO_CALL, UNPACK};
 use crate::statement::table_names::without_main;
+use crate::statement::{Statement, nested};
 
 /// A statement that needs more expansions than this is assumed to call a recursive macro.
 /// Limit (Queries): Macro expansions in a statement
@@ -46,83 +45,117 @@ const EXPANSIONS_MAX: usize = 10_000;
 /// How deep nested macros are searched for aggregates.
 const NESTING_MAX: usize = 8;
 
-/// Expands the macros in a statement. `is_aggregate` decides by lower-case name whether a function
-/// is an aggregate or a window function, and `is_registered` whether it exists at all. `evaluate`
-/// turns a constant expression into a literal. Returns the `session_macros` that were called.
+/// What the calls of a statement can mean.
+#[derive(Clone, Copy)]
+pub struct Context<'a> {
+    pub macros: &'a Macros,
+    pub order: DefaultOrder,
+    /// Whether a lower-case name is that of an aggregate or a window function.
+    pub is_aggregate: &'a dyn Fn(&str) -> bool,
+    /// The name in the session of the program's function that hides this built-in one, if any.
+    pub find_renamed: &'a dyn Fn(&str) -> Option<String>,
+    /// Turns a constant expression into a literal.
+    pub evaluate: &'a dyn Fn(&Expr) -> Result<Expr>,
+    /// Those that were typed as text take a type from their place in the expanded statement.
+    pub params: &'a Params,
+    /// Gets the remarks on what the statement itself says.
+    pub notes: &'a Notes,
+    /// Whether each written call stays beside its expansion, for a binder that checks operations.
+    pub keeps_calls: bool,
+}
+
+/// Resolves the calls of a statement that mean a macro or a function of the program, and names its
+/// columns as they are written. Returns the macros that were called.
 ///
 /// # Errors
 /// When a macro is recursive or is called incorrectly.
-pub fn expand(
-    statement: &mut Statement,
-    session_macros: &Macros,
-    order: DefaultOrder,
-    is_aggregate: &dyn Fn(&str) -> bool,
-    is_registered: &dyn Fn(&str) -> bool,
-    evaluate: &dyn Fn(&Expr) -> Result<Expr>,
-) -> Result<Macros> {
+pub fn expand(statement: &mut Statement, context: Context<'_>) -> Result<Macros> {
+    statement.column_types_mut().iter().for_each(|it| remark_on_type(it, context.notes));
+    // The body of a macro is expanded when the macro is called.
+    if statement.is_template() {
+        remark_on_syntax(statement, context.notes);
+        item_names::name_parts(statement);
+        return Ok(Macros::new());
+    }
     let mut expander = Expander {
-        session_macros,
-        order,
+        context,
         origins: Origins::default(),
-        is_aggregate,
-        is_registered,
-        evaluate,
         expansion_count: 0,
         used: Macros::new(),
         is_folding: false,
+        body: None,
+        has_inputs: params::has_inputs(context.params),
+        has_columns: false,
+        has_nested_statement: false,
     };
-    order.apply(statement);
+    if context.order != DefaultOrder::default() {
+        // The sort keys that it completes must not show in a name.
+        item_names::name_parts(statement);
+    }
+    item_names::name_new_columns(statement);
+    context.order.apply(statement);
     result(walk_mut(statement, &mut expander))?;
     expander.origins.anchor(statement);
-    super::named_types::expand_types(statement, session_macros);
+    item_names::name_beside_wildcard(statement, expander.has_columns);
+    super::named_types::expand_types(statement, context.macros);
+    if expander.has_nested_statement {
+        nested::pass_ctes_of_change(statement);
+    }
     Ok(expander.used)
 }
 
 struct Expander<'a> {
-    session_macros: &'a Macros,
-    order: DefaultOrder,
+    context: Context<'a>,
     origins: Origins,
-    is_aggregate: &'a dyn Fn(&str) -> bool,
-    is_registered: &'a dyn Fn(&str) -> bool,
-    evaluate: &'a dyn Fn(&Expr) -> Result<Expr>,
     expansion_count: usize,
     used: Macros,
     /// Whether an argument is being expanded only to compute it.
     is_folding: bool,
+    /// The address of the outermost expanded call that is being visited.
+    body: Option<*const ()>,
+    has_inputs: bool,
+    has_columns: bool,
+    has_nested_statement: bool,
 }
 
 impl Expander<'_> {
-    fn find(&self, name: &ObjectName, arg_count: usize) -> Option<&Macro> {
-        let lower = written_name(name).to_lowercase();
-        let builtin = || find_builtin(&lower, arg_count).filter(|_| !self.is_replaced(name));
-        self.find_in_session(name, arg_count).map(Arc::as_ref).or_else(builtin).or_else(|| {
+    fn find(&self, name: &ObjectName, arg_count: usize) -> Option<&Arc<Macro>> {
+        self.overloads(name).find(|made| made.args.len() == arg_count).or_else(|| {
             // Trailing parameters may have defaults.
-            self.session_overloads(name).map(Arc::as_ref).find(|made| {
+            self.overloads(name).find(|made| {
                 made.args.len() > arg_count
                     && made.args[arg_count..].iter().all(|arg| arg.default_expr.is_some())
             })
         })
     }
 
-    /// The macros of the session that a name may mean. A call that swath has made, in the body of
-    /// a built-in macro or for a piece of syntax, never means one of them.
-    fn session_overloads(&self, name: &ObjectName) -> impl Iterator<Item = &Arc<Macro>> + use<'_> {
+    /// The macros that a name may mean. A call that swath has made for a piece of syntax never
+    /// means one of them.
+    fn overloads(&self, name: &ObjectName) -> impl Iterator<Item = &Arc<Macro>> + use<'_> {
         let lower = written_name(name).to_lowercase();
         let is_written = is_written(name);
-        let overloads = self.session_macros.range((lower.clone(), 0)..=(lower, usize::MAX));
+        let overloads = self.context.macros.range((lower.clone(), 0)..=(lower, usize::MAX));
         overloads.map(|(_, made)| made).filter(move |made| is_written || made.is_table())
     }
 
-    fn find_in_session(&self, name: &ObjectName, parameter_count: usize) -> Option<&Arc<Macro>> {
-        self.session_overloads(name).find(|made| made.args.len() == parameter_count)
+    /// Directs a call to the function of the program, if one hides the built-in one of its name.
+    fn rename_hidden(&self, name: &mut ObjectName) {
+        if is_written(name)
+            && let Some(own) = (self.context.find_renamed)(&written_name(name).to_lowercase())
+        {
+            *name = Ident::with_quote_and_span('"', name.span(), own).into();
+        }
     }
 
-    /// Whether a program's function or a macro takes the place of a built-in one.
-    fn is_replaced(&self, name: &ObjectName) -> bool {
-        let lower = written_name(name).to_lowercase();
-        is_written(name)
-            && has_property(&lower, Property::Replaceable)
-            && ((self.is_registered)(&lower) || self.session_overloads(name).next().is_some())
+    /// The remarks on a macro were made when it was defined, so only its arguments get any.
+    fn enter_body(&mut self, address: *const (), written: &impl Visit) {
+        if self.body.is_none() && !self.is_folding {
+            self.body = Some(address);
+            has(written, |part| {
+                remark_on_expr(part, self.context.notes);
+                false
+            });
+        }
     }
 
     /// Gives `s.f(x)` a name of one part if a macro of the session accepts that call. Otherwise it
@@ -130,8 +163,7 @@ impl Expander<'_> {
     fn unqualify_call(&self, expr: &mut Expr) {
         let macro_name = |qualified: ObjectName, call: &Function| {
             let name = without_main(qualified);
-            let is_found = self.session_overloads(&name).next().is_some()
-                && self.find(&name, arguments(call).len()).is_some();
+            let is_found = self.find(&name, arguments(call).len()).is_some();
             let joined = || Ident::with_span(name.span(), written_name(&name).to_lowercase());
             is_found.then(|| if name.0.len() == 1 { name.clone() } else { joined().into() })
         };
@@ -157,13 +189,12 @@ impl Expander<'_> {
 
     /// A copy of the macro that a call refers to.
     fn instantiate(&mut self, name: &ObjectName, arg_count: usize) -> Option<Macro> {
-        let mut copy = self.find(name, arg_count)?.clone();
-        if let Some(defined) = self.find_in_session(name, copy.args.len()).cloned() {
-            self.used.insert((written_name(name).to_lowercase(), copy.args.len()), defined);
-            self.origins.mark(&mut copy);
-            self.order.apply(&mut copy.args);
-            self.order.apply(&mut copy.definition);
-        }
+        let defined = Arc::clone(self.find(name, arg_count)?);
+        let mut copy = Macro::clone(&defined);
+        self.used.insert((written_name(name).to_lowercase(), copy.args.len()), defined);
+        self.origins.mark(&mut copy);
+        self.context.order.apply(&mut copy.args);
+        self.context.order.apply(&mut copy.definition);
         Some(copy)
     }
 
@@ -178,70 +209,54 @@ impl Expander<'_> {
         Ok(())
     }
 
-    fn expand_call(&mut self, expr: &mut Expr) -> Result<()> {
-        let Expr::Function(function) = expr else { return Ok(()) };
+    /// Returns whether the call was that of a macro.
+    fn expand_call(&mut self, expr: &mut Expr) -> Result<bool> {
+        let address = std::ptr::from_ref(expr).cast();
+        let Expr::Function(function) = expr else { return Ok(false) };
         // This is syntax, even if a macro has the name.
         if is_called(function, UNPACK) && only_arg(function).is_some_and(has_columns) {
-            return Ok(());
+            return Ok(false);
         }
         hoist_null_treatment(function, |inner| self.calls_aggregate(inner, 0));
-        self.fold_list_argument(function)?;
-        if let Some(list) = split_quantile_list(function) {
-            *expr = list;
-            return Ok(());
-        }
-        rewrite_ordered_set(function);
-        if !self.is_replaced(&function.name) {
-            resolve_variadic_alias(function);
-            choose_distinct_macro(function);
-        }
-        rewrite_list_aggregate(function)?;
-        let Some((mut args, mut named)) = plain_args(function) else { return Ok(()) };
-        let mut name = function.name.clone();
-        let lower = written_name(&name).to_lowercase();
-        let is_builtin = named.is_empty() && self.find(&name, args.len()).is_none();
-        if is_builtin && let Some(case) = date_parts::rewrite_computed_part(&lower, &args) {
-            *expr = case;
-            return Ok(());
-        }
-        match (lower.as_str(), &args[..]) {
-            ("switch", _) if is_builtin => {
-                *expr = rewrite_switch(&args)?;
-                return Ok(());
-            }
-            ("regexp_extract" | "regexp_extract_all", [_, _, Expr::Array(names), ..]) => {
-                *expr = extract_named_groups(&lower, &args, &names.elem);
-                return Ok(());
-            }
-            ("getvariable", [Expr::Value(name)]) => {
-                let name = name.value.clone().into_string().unwrap_or_default();
-                // The engine binds the other calls, after parameters.
-                if let Some(value) = variable_value(self.session_macros, &name) {
-                    *expr = value;
+        let name = function.name.clone();
+        let is_macro = self.find(&name, arguments(function).len()).is_some();
+        if is_macro
+            && let Some((mut args, mut named)) = plain_args(function)
+            && let Some(Macro { args: names, definition: MacroDefinition::Expr(mut body), .. }) =
+                self.instantiate(&name, args.len() + named.len())
+        {
+            let is_kept = self.context.keeps_calls && self.body.is_none() && !self.is_folding;
+            self.enter_body(address, function);
+            check_names(&name, &names, &named)?;
+            if hygiene::may_capture(&body) {
+                for argument in args.iter_mut().chain(named.iter_mut().map(|(_, value)| value)) {
+                    hygiene::annotate_argument(argument, self.expansion_count);
                 }
-                return Ok(());
+                body = hygiene::annotate_body(body, self.expansion_count);
             }
-            _ => self.resolve_date_call(&lower, &mut name, &mut args),
-        }
-        let Some(Macro { args: names, definition: MacroDefinition::Expr(mut body), .. }) =
-            self.instantiate(&name, args.len() + named.len())
-        else {
-            return Ok(());
-        };
-        check_names(&name, &names, &named)?;
-        // No built-in macro uses an argument inside a lambda or a subquery.
-        if self.session_overloads(&name).next().is_some() && hygiene::may_capture(&body) {
-            for argument in args.iter_mut().chain(named.iter_mut().map(|(_, value)| value)) {
-                hygiene::annotate_argument(argument, self.expansion_count);
+            substitute_args(&mut body, &names, &args, &named);
+            let given = Vec::from_iter(args.iter().chain(named.iter().map(|(_, value)| value)));
+            push_down_clauses(&mut body, function, &given, &|it| self.calls_aggregate(it, 0))?;
+            let is_whole =
+                matches!(body, Expr::Function(_) | Expr::Case { .. } | Expr::Cast { .. });
+            *expr = if is_whole { body } else { Expr::Nested(Box::new(body)) };
+            if is_kept {
+                let written = Value::SingleQuotedString(written_name(&name)).with_span(name.span());
+                let start = [expr.clone(), Expr::Value(written)].into_iter();
+                *expr = build::call(MACRO_CALL, start.chain(given.into_iter().cloned()));
             }
-            body = hygiene::annotate_body(body, self.expansion_count);
+            return self.count(&name).map(|()| true);
         }
-        substitute_args(&mut body, &names, &args, &named);
-        let given = args.iter().chain(named.iter().map(|(_, value)| value));
-        self.push_down_clauses(&mut body, function, &Vec::from_iter(given))?;
-        let is_whole = matches!(body, Expr::Function(_) | Expr::Case { .. } | Expr::Cast { .. });
-        *expr = if is_whole { body } else { Expr::Nested(Box::new(body)) };
-        self.count(&name)
+        self.rename_hidden(&mut function.name);
+        self.fold_list_argument(function)?;
+        // The engine binds the other calls, after parameters.
+        if is_called(function, "getvariable")
+            && let Some(name) = only_arg(function).and_then(text_in)
+            && let Some(value) = variable_value(self.context.macros, name)
+        {
+            *expr = value;
+        }
+        Ok(false)
     }
 
     /// Turns a constant list into a literal, in the calls that become one call for each of its
@@ -278,7 +293,7 @@ impl Expander<'_> {
             result(walk_mut(&mut value, self))?;
             (self.is_folding, self.expansion_count) = (false, count);
             // If it is not constant, the binder decides whether it is valid.
-            value = (self.evaluate)(&value).unwrap_or_else(|_| build::null());
+            value = (self.context.evaluate)(&value).unwrap_or_else(|_| build::null());
         }
         if matches!(value, Expr::Array(_)) {
             *argument = value;
@@ -286,125 +301,26 @@ impl Expander<'_> {
         Ok(())
     }
 
-    /// Adjusts the name and the arguments of a call in which a literal decides what a date function
-    /// means. `function` is the lower-case name.
-    fn resolve_date_call(&self, function: &str, name: &mut ObjectName, args: &mut Vec<Expr>) {
-        let string_of = |literal: &ValueWithSpan| literal.value.clone().into_string();
-        match (function, &args[..]) {
-            ("date_part" | "datepart", [Expr::Value(part), _]) => {
-                if let Some(selected) = string_of(part).and_then(|part| extraction_macro(&part)) {
-                    *name = ObjectName::from(vec![Ident::new(selected)]);
-                    args.remove(0);
-                }
-            }
-            // SQLite has the format first, also if the time is a string.
-            ("strftime", [Expr::Value(first), _])
-                if string_of(first).is_some_and(|first| first.contains('%')) =>
-            {
-                args.swap(0, 1);
-            }
-            // Spares the usual call the second form, which repeats the arguments.
-            ("strftime", [_, Expr::Value(_)]) if self.find_in_session(name, 2).is_none() => {
-                *name = build::object_name("strftime_value");
-            }
-            ("time_bucket", [width, rest @ ..]) => {
-                if let [_, start] = rest
-                    && date_parts::is_time_zone(start)
-                    && self.find_in_session(name, 3).is_none()
-                {
-                    *name = build::object_name("time_bucket_in_zone");
-                }
-                if !matches!(width, Expr::Interval(_)) {
-                    let interval = SqlType::Interval { fields: None, precision: None };
-                    let parsed = build::cast(width.clone(), interval);
-                    args[0] = match width {
-                        Expr::Value(_) => parsed,
-                        _ => build::call(
-                            BY_TYPE,
-                            [width.clone(), build::text("string"), parsed, width.clone()],
-                        ),
-                    };
-                }
-            }
-            _ => {}
-        }
-    }
-
-    /// Moves the OVER, FILTER, DISTINCT and ORDER BY clauses of a call to the aggregates in the
-    /// body of its macro. The calls in the `given` arguments must not get them.
-    fn push_down_clauses(&self, body: &mut Expr, call: &Function, given: &[&Expr]) -> Result<()> {
-        let (distinct, order) = match &call.args {
-            FunctionArguments::List(list) => (list.duplicate_treatment, list.clauses.clone()),
-            _ => (None, Vec::new()),
-        };
-        if distinct.is_none() && order.is_empty() && call.over.is_none() && call.filter.is_none() {
-            return Ok(());
-        }
-        let mut count = 0;
-        let mut give = |part: &mut Expr| {
-            let Expr::Function(inner) = part else { return };
-            let is_inner = |it: &Expr| matches!(it, Expr::Function(call) if *call == *inner);
-            let is_given = || given.iter().any(|it| has(*it, is_inner));
-            if inner.over.is_some() || !self.calls_aggregate(inner, 0) || is_given() {
-                return;
-            }
-            count += 1;
-            // Repeated rows do not change which is the first, and its window accepts no DISTINCT.
-            let distinct = if is_called(inner, "first_value") { None } else { distinct };
-            if let FunctionArguments::List(list) = &mut inner.args {
-                order.iter().for_each(|clause| add_clause(&mut list.clauses, clause));
-                list.duplicate_treatment = list.duplicate_treatment.or(distinct);
-            }
-            inner.over.clone_from(&call.over);
-            if inner.over.is_some() && is_called(call, "any_value") {
-                // `first_value` accepts no FILTER as a window function.
-                (inner.filter, inner.null_treatment) = (None, Some(NullTreatment::IgnoreNulls));
-            }
-            if let Some(filter) = call.filter.clone() {
-                let all = inner.filter.take().into_iter().chain([filter]).map(|it| *it);
-                inner.filter = all.reduce(build::and).map(Box::new);
-            }
-            move_order_into_window(inner);
-        };
-        let _: ControlFlow<()> = visit_expressions_mut(body, |part| {
-            give(part);
-            ControlFlow::Continue(())
-        });
-        if count == 0 {
-            return Err(Error::sql(format!("`{}` is not an aggregate function", call.name))
-                .with_code(ErrorCode::GroupingError)
-                .hint("OVER, FILTER, DISTINCT and ORDER BY apply only to aggregate functions"));
-        }
-        Ok(())
-    }
-
     /// Whether a function is an aggregate or a window function, or a macro that expands to one.
     fn calls_aggregate(&self, function: &Function, depth: usize) -> bool {
-        if (self.is_aggregate)(&function.name.to_string().to_lowercase()) {
-            return true;
+        let found = self.find(&function.name, arguments(function).len());
+        if let Some(MacroDefinition::Expr(body)) = found.map(|made| &made.definition) {
+            let is_aggregate = |part: &Expr| matches!(part, Expr::Function(it) if self.calls_aggregate(it, depth + 1));
+            return depth < NESTING_MAX && has(body, is_aggregate);
         }
-        let FunctionArguments::List(list) = &function.args else { return false };
-        let Some(Macro { definition: MacroDefinition::Expr(body), .. }) =
-            self.find(&function.name, list.args.len()).filter(|_| depth < NESTING_MAX)
-        else {
-            return false;
-        };
-        has(
-            body,
-            |part| matches!(part, Expr::Function(inner) if self.calls_aggregate(inner, depth + 1)),
-        )
+        let mut resolved = function.clone();
+        self.rename_hidden(&mut resolved.name);
+        list_called(&resolved).iter().any(|name| (self.context.is_aggregate)(name))
     }
 
     /// Computes the arguments of `query` and `query_table`, and replaces `query('SELECT ...')` with
-    /// that query, unless a macro has the name.
+    /// that query.
     fn expand_query_function(&mut self, table: &mut TableFactor) -> Result<()> {
         let TableFactor::Table { name, alias, args: Some(args), sample, .. } = table else {
             return Ok(());
         };
         let function = name.to_string().to_lowercase();
-        if !["query", "query_table"].contains(&function.as_str())
-            || self.find(name, args.args.len()).is_some()
-        {
+        if !["query", "query_table"].contains(&function.as_str()) {
             return Ok(());
         }
         let mut source = build::null();
@@ -412,7 +328,7 @@ impl Expander<'_> {
             if let FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) = argument {
                 result(walk_mut(value, self))?;
                 source = value.clone();
-                fold_argument(value, self.evaluate, &self.origins)?;
+                fold_argument(value, self.context.evaluate, &self.origins)?;
             }
         }
         let ("query", [FunctionArg::Unnamed(FunctionArgExpr::Expr(text))]) =
@@ -424,120 +340,113 @@ impl Expander<'_> {
         self.count(name)?;
         let (mut subquery, alias, sample) = (parse_query(&text)?, alias.take(), sample.take());
         self.origins.inherit(&mut subquery, &source);
-        self.order.apply(&mut subquery);
+        self.context.order.apply(&mut subquery);
         *table = TableFactor::Derived { lateral: false, subquery, alias, sample };
         Ok(())
     }
 
-    fn expand_table(&mut self, table: &mut TableFactor) -> Result<()> {
-        self.expand_query_function(table)?;
-        if let TableFactor::Table { name, alias, args: Some(args), .. } = table
-            && name.to_string().eq_ignore_ascii_case("diff")
-            && self.find(name, args.args.len()).is_none()
-            && !(self.is_registered)("diff")
-        {
-            *name = build::object_name(DIFF);
-            *alias = alias.take().or_else(|| Some(build::alias(Ident::new("diff"))));
-            args.args.iter_mut().take(2).for_each(as_subquery);
-        }
-        let TableFactor::Table { name, alias, args: Some(args), .. } = table else { return Ok(()) };
-        if has_property(&name.to_string().to_lowercase(), Property::Series) {
-            cast_series_step(&mut args.args);
-        }
+    /// Returns whether the table was the call of a macro.
+    fn expand_table_macro(&mut self, table: &mut TableFactor) -> Result<bool> {
+        let address = std::ptr::from_ref(table).cast();
+        let TableFactor::Table { name, alias, args: Some(args), .. } = table else {
+            return Ok(false);
+        };
         let Some(Macro { args: names, definition: MacroDefinition::Table(mut query), .. }) =
             self.instantiate(name, args.args.len())
         else {
-            return Ok(());
+            return Ok(false);
         };
-        let Some((values, named)) = split_args(&args.args) else { return Ok(()) };
+        let Some((values, named)) = split_args(&args.args) else { return Ok(false) };
+        self.enter_body(address, &args.args);
         check_names(name, &names, &named)?;
         substitute_args(query.as_mut(), &names, &values, &named);
         let alias =
             alias.clone().or_else(|| Some(build::alias(name.0.last()?.as_ident()?.clone())));
-        let name = name.clone();
+        self.count(name)?;
         *table = TableFactor::Derived { lateral: false, subquery: query, alias, sample: None };
-        self.count(&name)
+        Ok(true)
+    }
+
+    fn expand_table(&mut self, table: &mut TableFactor) -> Result<()> {
+        if self.expand_table_macro(table)? {
+            return Ok(());
+        }
+        if let Some((mut query, text)) = nested::parse_stored(table)? {
+            self.origins.inherit(&mut query, text);
+            *table = build::derived(query, alias_mut(table).and_then(Option::take));
+        }
+        if let TableFactor::Table { name, alias, args: Some(_), .. } = table {
+            let written = name.clone();
+            self.rename_hidden(name);
+            if *name != written {
+                *alias = alias.take().or_else(|| name_parts(&written).pop().map(build::alias));
+            }
+        }
+        self.expand_query_function(table)?;
+        self.has_nested_statement |= nested::query_mut(table).is_some();
+        let TableFactor::Table { name, alias, args: Some(args), .. } = table else { return Ok(()) };
+        let function = name.to_string().to_lowercase();
+        if function == "diff" {
+            *name = build::object_name(DIFF);
+            *alias = alias.take().or_else(|| Some(build::alias(Ident::new("diff"))));
+            args.args.iter_mut().take(2).for_each(as_subquery);
+        } else if has_property(&function, Property::Series) {
+            cast_series_step(&mut args.args);
+        }
+        Ok(())
     }
 }
 
+// Calls are expanded before their children are visited, so that the body of a macro is expanded too.
 impl VisitorMut for Expander<'_> {
     type Break = Error;
 
-    // Runs before the children are visited, so that the body of a macro is expanded too.
-    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
-        self.unqualify_call(expr);
-        rewrite_method_chain(expr);
-        rewrite_extract(expr);
-        loop {
-            let before = self.expansion_count;
-            let written = function_name(expr);
-            flow(self.expand_call(expr).map_err(|error| locate_call(error, written)))?;
-            self.unqualify_call(expr);
-            rewrite_method_chain(expr);
-            // A macro may be nothing but a call of another one.
-            if self.expansion_count == before {
-                return ControlFlow::Continue(());
-            }
+    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
+        item_names::name_ctes(query);
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
+        if self.has_nested_statement {
+            nested::pass_ctes(query);
         }
+        ControlFlow::Continue(())
     }
 
     fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
+        item_names::name_subquery(table);
         flow(self.expand_table(table))
     }
-}
 
-fn function_name(expr: &Expr) -> Option<Ident> {
-    let Expr::Function(call) = expr else { return None };
-    call.name.0.last()?.as_ident().cloned()
-}
+    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
+        self.body.take_if(|address| *address == std::ptr::from_ref(table).cast());
+        ControlFlow::Continue(())
+    }
 
-/// The message may name another spelling of the function.
-fn locate_call(error: Error, name: Option<Ident>) -> Error {
-    match name {
-        Some(name) if error.place().is_none() && error.code() != ErrorCode::UndefinedColumn => {
-            let Location { line, column } = name.span.start;
-            error.with_detail(Detail::WrittenName(name.value)).at(Place::Sql { line, column })
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        if self.body.is_none() && !self.is_folding {
+            remark_on_expr(expr, self.context.notes);
         }
-        _ => error,
+        // A macro may be nothing but a call of another one.
+        loop {
+            self.unqualify_call(expr);
+            rewrite_method_chain(expr);
+            rewrite_extract(expr);
+            let Expr::Function(call) = &*expr else { break };
+            let written = call.name.clone();
+            if !flow(self.expand_call(expr).map_err(|error| locate_call(error, &written)))? {
+                break;
+            }
+        }
+        self.has_columns |= is_columns(expr);
+        ControlFlow::Continue(())
     }
-}
 
-/// Adds a clause of a macro's call to an aggregate in its body. If that has an order, as the one of
-/// `arg_max` does, the keys of the call break its ties.
-fn add_clause(clauses: &mut Vec<FunctionArgumentClause>, clause: &FunctionArgumentClause) {
-    use FunctionArgumentClause::OrderBy;
-    match (clauses.iter_mut().find(|existing| matches!(existing, OrderBy(_))), clause) {
-        (Some(OrderBy(existing)), OrderBy(keys)) => existing.extend(keys.iter().cloned()),
-        _ => clauses.push(clause.clone()),
-    }
-}
-
-/// Moves the order of `first_value(a ORDER BY b) FILTER (WHERE c) OVER (PARTITION BY g)` into the
-/// window, and turns its filter into IGNORE NULLS.
-fn move_order_into_window(function: &mut Function) {
-    let name = function.name.to_string().to_lowercase();
-    let (true, Some(WindowType::WindowSpec(window)), FunctionArguments::List(list)) = (
-        ["first_value", "last_value"].contains(&name.as_str()),
-        &mut function.over,
-        &mut function.args,
-    ) else {
-        return;
-    };
-    let is_whole = window.order_by.is_empty() && window.window_frame.is_none();
-    let ([FunctionArgumentClause::OrderBy(order)], true) = (&list.clauses[..], is_whole) else {
-        return;
-    };
-    window.order_by.clone_from(order);
-    window.window_frame = Some(WindowFrame {
-        units: WindowFrameUnits::Rows,
-        start_bound: WindowFrameBound::Preceding(None),
-        end_bound: Some(WindowFrameBound::Following(None)),
-    });
-    list.clauses.clear();
-    if let (Some(condition), [FunctionArg::Unnamed(FunctionArgExpr::Expr(value))]) =
-        (function.filter.take(), &mut list.args[..])
-    {
-        *value = build::case([(*condition, value.clone())], None);
-        function.null_treatment = Some(NullTreatment::IgnoreNulls);
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        if self.has_inputs {
+            params::bind_operands(expr, self.context.params);
+        }
+        self.body.take_if(|address| *address == std::ptr::from_ref(expr).cast());
+        ControlFlow::Continue(())
     }
 }

@@ -1,21 +1,17 @@
 //! SQL macros: named expressions and queries that are expanded in the syntax tree before planning.
 //!
-//! CREATE MACRO and CREATE FUNCTION ... RETURN define the macros of a session. The built-in macros
-//! provide functions that users of other engines expect; the function registry holds their
-//! definitions. A macro is identified by its name and its number of parameters, and a session's
-//! macro takes precedence over a built-in one in the calls that users write.
+//! CREATE MACRO and CREATE FUNCTION ... RETURN define the macros of a session. A macro is identified
+//! by its name and its number of parameters. It takes precedence over a built-in function in the
+//! calls that users write.
 
 mod arguments;
-mod builtin;
 mod call_rewrites;
-mod date_parts;
 mod default_order;
 mod expand;
 mod hygiene;
 mod named_types;
 mod origins;
 mod query_function;
-mod switch;
 mod variables;
 
 use std::collections::BTreeMap;
@@ -24,7 +20,7 @@ use std::sync::Arc;
 use arguments::substitute_args;
 use datafusion::sql::sqlparser::ast::{Expr, MacroArg, MacroDefinition};
 pub use default_order::{DefaultOrder, NullOrder};
-pub use expand::expand;
+pub use expand::{Context, expand};
 pub(crate) use hygiene::{MacroPart, without_annotation};
 pub use named_types::{define_type, expand_types, type_key, type_name};
 pub use variables::{define_variable, is_computed, is_variable, variable_key, variable_value};
@@ -132,14 +128,17 @@ mod tests {
                 continue;
             }
             let is_aggregate = |name: &str| ["avg", "array_agg", "count"].contains(&name);
-            last = match expand(
-                &mut statement,
-                &session_macros,
-                DefaultOrder::default(),
-                &is_aggregate,
-                &is_aggregate,
-                &|value| Ok(value.clone()),
-            ) {
+            let context = Context {
+                macros: &session_macros,
+                order: DefaultOrder::default(),
+                is_aggregate: &is_aggregate,
+                find_renamed: &|_| None,
+                evaluate: &|value| Ok(value.clone()),
+                params: &crate::params::Params::new(),
+                keeps_calls: false,
+                notes: &swath_common::notes::Notes::default(),
+            };
+            last = match expand(&mut statement, context) {
                 Ok(_) => statement.as_query().expect("a query").to_string(),
                 Err(error) => error.message().to_string(),
             };
@@ -176,17 +175,12 @@ mod tests {
             "CREATE FUNCTION f(a INT) RETURNS BIGINT RETURN a + 1; SELECT f(x)",
             "SELECT CAST((CAST(x AS INT)) + 1 AS BIGINT)",
         );
-        check("SELECT year(d)", "SELECT CAST(date_part('year', d) AS BIGINT)");
         check("SELECT max(x)", "SELECT max(x)");
-        check(
-            "SELECT extract(decade FROM d)",
-            "SELECT (CAST(date_part('year', d) AS BIGINT) // 10)",
-        );
         check(
             "CREATE MACRO r(a) AS round(avg(a), 2); SELECT r(x) FILTER (WHERE y) OVER w",
             "SELECT round(avg(x) FILTER (WHERE y) OVER w, 2)",
         );
-        check("SELECT year(d) OVER ()", "`year` is not an aggregate function");
+        check("CREATE MACRO f(a) AS -a; SELECT f(d) OVER ()", "`f` is not an aggregate function");
         check(
             "CREATE MACRO t(k := 1) AS TABLE SELECT k; SELECT * FROM t(k := 3)",
             "SELECT * FROM (SELECT 3) AS t",

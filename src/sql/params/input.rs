@@ -11,7 +11,7 @@ use swath_functions::registry::{Property, has_property};
 
 use super::{Param, Params};
 use crate::ast::build;
-use crate::ast::inspect::unparenthesized;
+use crate::ast::inspect::{is_called, unparenthesized};
 use crate::binder::references::parameter_key;
 use crate::parser::dialect::{IN_VALUE, NOT_IN_VALUE};
 use crate::parser::parse_with;
@@ -29,7 +29,7 @@ pub(super) fn with_type(text: &str, type_name: &str) -> Result<Expr, String> {
 }
 
 /// Replaces the untyped parameters among the operands of `expr` whose type it can decide.
-pub(super) fn bind_operands(expr: &mut Expr, params: &Params) {
+pub(crate) fn bind_operands(expr: &mut Expr, params: &Params) {
     let bind = |operand: &mut Expr, convert: fn(&str) -> Option<Expr>| {
         if let Some(value) = untyped_text(operand, params).and_then(convert) {
             *operand = value;
@@ -47,6 +47,13 @@ pub(super) fn bind_operands(expr: &mut Expr, params: &Params) {
             if matches!(unparenthesized(right), Expr::Interval(_)) =>
         {
             bind(left, date_or_timestamp);
+        }
+        Expr::Function(call) if is_called(call, "date_add") || is_called(call, "date_sub") => {
+            if let FunctionArguments::List(list) = &mut call.args
+                && let [FunctionArg::Unnamed(FunctionArgExpr::Expr(time)), _] = &mut list.args[..]
+            {
+                bind(time, date_or_timestamp);
+            }
         }
         _ => equated_operands(expr).into_iter().for_each(|operand| keep_text(operand, params)),
     }

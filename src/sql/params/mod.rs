@@ -16,6 +16,7 @@ use datafusion::sql::sqlparser::ast::{Expr, ExprWithAlias, Query};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::time_zone::{UTC, in_time_zone};
 
+pub(crate) use self::input::bind_operands;
 use super::ast::build;
 use super::ast::visit::{flow, result, visit_expressions_mut};
 use super::binder::references::parameter_key;
@@ -126,29 +127,57 @@ impl Param {
     }
 }
 
-/// Replaces each parameter by its value. `variable` supplies those that `params` lacks.
-///
-/// # Errors
-/// When the statement names a parameter that has no value, or an invalid one.
-pub fn bind(
-    statement: &mut Statement,
-    params: &Params,
-    zone: &str,
-    variable: impl Fn(&str) -> Option<Expr>,
-) -> Result<()> {
-    if params.values().any(|param| matches!(param, Param::Input { .. })) {
-        let _ = visit_expressions_mut(statement, |expr| {
-            input::bind_operands(expr, params);
-            ControlFlow::<()>::Continue(())
-        });
+/// The values of the parameters of a statement.
+pub struct Values<'a> {
+    params: &'a Params,
+    zone: &'a str,
+    /// Supplies those that `params` lacks.
+    variable: &'a dyn Fn(&str) -> Option<Expr>,
+    /// Whether the statement may assign them to columns.
+    is_assigned: bool,
+}
+
+impl<'a> Values<'a> {
+    /// For one statement, in a session with this time zone and these variables.
+    pub fn new(
+        statement: &Statement,
+        params: &'a Params,
+        zone: &'a str,
+        variable: &'a dyn Fn(&str) -> Option<Expr>,
+    ) -> Self {
+        let is_assigned = matches!(statement, Statement::Change(_) | Statement::CreateTable(_));
+        Values { params, zone, variable, is_assigned }
     }
-    let assigns = matches!(statement, Statement::Change(_) | Statement::CreateTable(_));
-    result(visit_expressions_mut(statement, |expr| {
-        let Some(key) = parameter_key(expr) else { return ControlFlow::Continue(()) };
-        let value = flow(value_of(&expr.to_string(), key, params, zone, &variable))?;
-        *expr = input::with_text(value, params.get(key).filter(|_| assigns));
-        ControlFlow::Continue(())
-    }))
+
+    /// Replaces an expression by its value if it is a parameter.
+    ///
+    /// # Errors
+    /// When the parameter has no value, or an invalid one.
+    pub fn bind(&self, expr: &mut Expr) -> Result<()> {
+        let Some(key) = parameter_key(expr) else { return Ok(()) };
+        let value = value_of(&expr.to_string(), key, self.params, self.zone, self.variable)?;
+        *expr = input::with_text(value, self.params.get(key).filter(|_| self.is_assigned));
+        Ok(())
+    }
+
+    /// Replaces all parameters of a statement.
+    ///
+    /// # Errors
+    /// As for [`Self::bind`].
+    pub fn bind_all(&self, statement: &mut Statement) -> Result<()> {
+        if has_inputs(self.params) {
+            let _ = visit_expressions_mut(statement, |expr| {
+                bind_operands(expr, self.params);
+                ControlFlow::<()>::Continue(())
+            });
+        }
+        result(visit_expressions_mut(statement, |expr| flow(self.bind(expr))))
+    }
+}
+
+/// Whether a parameter was typed as text, so that its use may decide its type.
+pub(crate) fn has_inputs(params: &Params) -> bool {
+    params.values().any(|param| matches!(param, Param::Input { .. }))
 }
 
 /// Replaces each `$name` in the query of a view by the value of that variable. The parameters of a

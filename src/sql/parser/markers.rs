@@ -10,6 +10,7 @@ use regex::Regex;
 
 use crate::ast::build;
 use crate::ast::inspect::args_of_call;
+use crate::statement::nested;
 
 /// Starts the names that swath reserves.
 pub const PREFIX: &str = "__swath_";
@@ -18,11 +19,6 @@ pub(crate) const LISTED: &str = "__swath_listed";
 /// Wraps a value, a NULL with the type of the column that it is assigned to, and its name.
 pub(crate) const ASSIGNED: &str = "__swath_assigned";
 
-/// Wraps an operation with its written form; see `written_operations`.
-pub(crate) const WRITTEN: &str = "__swath_written";
-
-/// Wraps the text of a statement such as DESCRIBE that is used as a subquery.
-pub(crate) const NESTED_STATEMENT: &str = "__swath_answer_of";
 /// Qualifies a string that names a table if there is one, and otherwise a location.
 pub const TABLE_OR_LOCATION: &str = "__swath_table_or_location";
 /// The alias of the table that `PRAGMA table_info` describes.
@@ -33,6 +29,8 @@ pub(crate) const DUCKDB_DESCRIBE: &str = "__swath_duckdb_describe";
 pub(crate) const DUCKDB_TABLE_INFO: &str = "__swath_duckdb_table_info";
 /// `diff`, with two subqueries as its first arguments.
 pub(crate) const DIFF: &str = "__swath_diff";
+/// Wraps the expansion of a macro, the name of the macro and its arguments, for a type error.
+pub(crate) const MACRO_CALL: &str = "__swath_macro_call";
 /// Wraps `COLUMNS(..)` for the `*` before it.
 pub(crate) const UNPACK: &str = "UNPACK";
 /// Represents the GROUP BY of a PIVOT, among its aggregates.
@@ -179,12 +177,14 @@ pub(crate) fn without_markers(printed: &str) -> String {
     ] {
         replace_calls(&mut text, &start, |arguments| format!("{words}{arguments}"));
     }
-    for start in [format!("SELECT * FROM {NESTED_STATEMENT}("), format!("{UNPIVOTED}(")] {
-        replace_calls(&mut text, &start, |literal| {
-            let sql = literal.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
-            sql.unwrap_or(literal).replace("''", "'")
-        });
+    for (marker, verb) in [(nested::DESCRIBE, "DESCRIBE"), (nested::SUMMARIZE, "SUMMARIZE")] {
+        let start = format!("SELECT * FROM {marker}((");
+        replace_calls(&mut text, &start, |query| format!("{verb} {query}"));
     }
+    replace_calls(&mut text, &format!("{UNPIVOTED}("), |literal| {
+        let sql = literal.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
+        sql.unwrap_or(literal).replace("''", "'")
+    });
     for filter in NameFilter::ALL {
         let start = format!("EXCEPT ({}, ", filter.marker());
         replace_calls(&mut text, &start, |pattern| format!("{} {pattern}", filter.keywords()));
@@ -291,7 +291,7 @@ mod tests {
     #[test]
     fn statements_print_as_written() {
         check("SELECT a IN l, a NOT IN f(g(l), 1) FROM t LIMIT 10% OFFSET 1");
-        check("SELECT a = ANY(listed(l)) FROM (DESCRIBE 'a).csv' x)");
+        check("SELECT a = ANY(listed(l)) FROM (DESCRIBE SELECT * FROM 'a).csv' x)");
         check("SELECT 1 FROM t ASOF LEFT JOIN (SELECT 1 FROM u POSITIONAL JOIN v) ON a > b");
         check("SELECT 1 FROM t ASOF JOIN u MATCH_CONDITION (a > b)");
         check("SELECT * NOT LIKE 'a%', t.* EXCLUDE (b) SIMILAR TO '(a)', a <-> b FROM t");

@@ -32,9 +32,10 @@ use swath_common::error::{Detail, Error, ErrorCode, Result};
 
 use super::complexity_limits::{DEPTH_MAX, check_chains};
 use super::statement::Statement;
+use super::statement::table_names::{MAIN_SCHEMA, unqualify_functions};
 use crate::ast::build;
 use crate::ast::inspect::{arguments, is_called};
-use crate::ast::visit::{has, visit_expressions_mut};
+use crate::ast::visit::visit_expressions_mut;
 
 /// Walking the deepest accepted tree needs less stack than this.
 const STACK_LEN_BYTES: usize = 64 << 20;
@@ -51,6 +52,8 @@ pub fn parse(sql: &str) -> Result<Vec<Statement>> {
     check_chains(&tokens)?;
     let has_arrows = tokens.iter().any(|found| found.token == Token::Arrow);
     let has_lambdas = tokens.iter().any(|found| cursor::is_word(&found.token, "lambda"));
+    let has_main = tokens.iter().any(|found| is_main_schema(&found.token));
+    let has_quotes = tokens.iter().any(|found| may_be_misprinted(&found.token));
     if has_arrows {
         super::desugar::json_operators::mark_operators(&mut tokens);
     }
@@ -65,9 +68,16 @@ pub fn parse(sql: &str) -> Result<Vec<Statement>> {
         return Err(errors::backtracking_limit(location));
     }
     let mut all = all.map_err(translate)?;
-    all.iter_mut().for_each(|statement| finish(statement, has_arrows));
-    if has_lambdas {
-        with_stack(|| all.iter_mut().for_each(unparenthesize_lambdas));
+    type Correction = fn(&mut Statement);
+    let corrections: [(bool, Correction); 4] = [
+        (has_quotes, build::make_printable),
+        (has_main, unqualify_functions),
+        // `j -> 'a'` is JSON extraction wherever no lambda is expected.
+        (has_arrows, super::desugar::json_operators::unmark_operators),
+        (has_lambdas, unparenthesize_lambdas),
+    ];
+    for (_, correct) in corrections.into_iter().filter(|(is_needed, _)| *is_needed) {
+        with_stack(|| all.iter_mut().for_each(correct));
     }
     Ok(all)
 }
@@ -84,15 +94,18 @@ pub(crate) fn parse_with<T>(
         .map_err(|error| Error::sql(error.to_string()).with_code(ErrorCode::SyntaxError))
 }
 
-fn finish(statement: &mut Statement, has_arrows: bool) {
-    with_stack(|| {
-        build::make_printable(statement);
-        super::statement::table_names::unqualify_functions(statement);
-        // `j -> 'a'` is JSON extraction wherever no lambda is expected.
-        if has_arrows {
-            super::desugar::json_operators::unmark_operators(statement);
-        }
-    });
+fn is_main_schema(token: &Token) -> bool {
+    matches!(token, Token::Word(word) if word.value.eq_ignore_ascii_case(MAIN_SCHEMA))
+}
+
+/// Whether a string or a name has quotes in it.
+fn may_be_misprinted(token: &Token) -> bool {
+    match token {
+        Token::Word(word) => word.value.contains(['"', '\'']),
+        Token::SingleQuotedString(text) => text.contains(['"', '\'']),
+        Token::Whitespace(_) | Token::Number(..) | Token::Comma => false,
+        other => other.to_string().contains('\''),
+    }
 }
 
 /// DuckDB prints a lambda in parentheses: `list_transform(l, (lambda x: (x + 1)))`.
@@ -190,6 +203,13 @@ pub fn written_headers(query: &Query) -> Option<Vec<Option<String>>> {
         .map(|item| match item {
             SelectItem::UnnamedExpr(expr) => {
                 match expr {
+                    // A field of a field has no name of its own.
+                    Expr::CompoundIdentifier(parts) if parts.len() > 2 => {
+                        let parts: Vec<&str> =
+                            parts.iter().map(|part| part.value.as_str()).collect();
+                        Some(Some(parts.join(".")))
+                    }
+                    Expr::Identifier(_) | Expr::CompoundIdentifier(_) => Some(None),
                     // It expands to several columns, which the binder names.
                     expr if super::binder::has_columns(expr) => None,
                     // It may be the field of a struct, which has a name.
@@ -198,13 +218,6 @@ pub fn written_headers(query: &Query) -> Option<Vec<Option<String>>> {
                     {
                         Some(None)
                     }
-                    // A field of a field has no name of its own.
-                    Expr::CompoundIdentifier(parts) if parts.len() > 2 => {
-                        let parts: Vec<&str> =
-                            parts.iter().map(|part| part.value.as_str()).collect();
-                        Some(Some(parts.join(".")))
-                    }
-                    Expr::Identifier(_) | Expr::CompoundIdentifier(_) => Some(None),
                     other => Some(Some(markers::as_written(&printed_name(other)))),
                 }
             }
@@ -229,8 +242,9 @@ pub(crate) fn printed_name(expr: &Expr) -> String {
             negated,
         })
     }
-    if !has(expr, |part| as_in_list(part).is_some()) {
-        return expr.to_string();
+    let printed = expr.to_string();
+    if !printed.contains("IN [") {
+        return printed;
     }
     let mut named = expr.clone();
     let _ = visit_expressions_mut(&mut named, |part| {

@@ -15,6 +15,7 @@ pub mod explain;
 pub mod identity;
 pub mod maintain;
 pub mod merge;
+pub(crate) mod nested;
 pub(crate) mod no_effect;
 pub mod on_conflict;
 pub mod prepare;

@@ -19,7 +19,7 @@ use swath_common::error::{Error, ErrorCode};
 pub use swath_common::time_zone::UTC;
 
 use crate::ast::build;
-use crate::ast::visit::{visit_expressions, visit_expressions_mut};
+use crate::ast::visit::visit_expressions;
 use crate::parser;
 use crate::statement::Statement;
 
@@ -82,7 +82,7 @@ fn plan_struct(fields: &[StructField]) -> Result<DataType> {
 }
 
 /// Plans a type within another. A type planner cannot call the planner that called it.
-fn plan_element(sql_type: &SqlType) -> Result<DataType> {
+pub(crate) fn plan_element(sql_type: &SqlType) -> Result<DataType> {
     static STATE: LazyLock<SessionState> = LazyLock::new(|| {
         let mut config = SessionConfig::new();
         config.options_mut().execution.time_zone = Some(UTC.to_string());
@@ -118,17 +118,19 @@ pub fn parse_sql_type(
     let mut parsed = parser::parse(&format!("SELECT CAST(NULL AS {name})")).ok()?;
     let mut statement = parsed.pop()?;
     expand(&mut statement);
-    bind_time_zone(&mut statement, state);
     let found = visit_expressions(&statement, |expr| match expr {
         Expr::Cast { data_type, .. } => ControlFlow::Break(data_type.clone()),
         _ => ControlFlow::Continue(()),
     });
-    found.break_value()
+    let mut sql_type = found.break_value()?;
+    let zone = state.config_options().execution.time_zone.as_deref();
+    bind_time_zone(&mut sql_type, zone.unwrap_or(UTC));
+    Some(sql_type)
 }
 
 /// Writes the session time zone into each TIMESTAMPTZ within a struct or a map, where the type
 /// planner has no session to ask.
-pub fn bind_time_zone(statement: &mut Statement, state: &SessionState) {
+pub(crate) fn bind_time_zone(sql_type: &mut SqlType, zone: &str) {
     fn bind(sql_type: &mut SqlType, zone: &str, is_inside: bool) {
         use ArrayElemTypeDef::{AngleBracket, SquareBracket};
         match sql_type {
@@ -148,40 +150,9 @@ pub fn bind_time_zone(statement: &mut Statement, state: &SessionState) {
             _ => {}
         }
     }
-    let zone = state.config_options().execution.time_zone.as_deref();
-    let Some(zone) = zone.filter(|zone| *zone != UTC) else { return };
-    statement.column_types_mut().into_iter().for_each(|it| bind(it, zone, false));
-    let _ = visit_expressions_mut(statement, |expr| {
-        if let Expr::Cast { data_type, .. } = expr {
-            bind(data_type, zone, false);
-        }
-        ControlFlow::<()>::Continue(())
-    });
-}
-
-/// The first string type in a statement that has a length limit.
-pub fn find_length_limited_type(statement: &mut Statement) -> Option<String> {
-    let is_limited = |sql_type: &SqlType| {
-        matches!(
-            sql_type,
-            SqlType::Varchar(Some(_))
-                | SqlType::Nvarchar(Some(_))
-                | SqlType::Char(Some(_))
-                | SqlType::Character(Some(_))
-                | SqlType::CharVarying(Some(_))
-                | SqlType::CharacterVarying(Some(_))
-        )
-    };
-    if let Some(limited) = statement.column_types_mut().into_iter().find(|it| is_limited(it)) {
-        return Some(limited.to_string());
+    if zone != UTC {
+        bind(sql_type, zone, false);
     }
-    let found = visit_expressions(&*statement, |expr| match expr {
-        Expr::Cast { data_type, .. } if is_limited(data_type) => {
-            ControlFlow::Break(data_type.to_string())
-        }
-        _ => ControlFlow::Continue(()),
-    });
-    found.break_value()
 }
 
 fn to_arrow_type(sql_type: &SqlType) -> Option<DataType> {

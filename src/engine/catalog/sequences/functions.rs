@@ -7,7 +7,6 @@ use datafusion::arrow::array::{AsArray, Int64Array};
 use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::{ScalarValue, TableReference};
 use datafusion::error::DataFusionError;
-use datafusion::logical_expr::registry::FunctionRegistry;
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{
     ColumnarValue, Expr as LogicalExpr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
@@ -41,12 +40,6 @@ impl SessionCatalog {
             .into_iter()
             .find_map(|it| Some((it, args_of_call(expr, it)?)));
         let Some((function, args)) = call else { return Ok(None) };
-        // A function or macro of the user takes precedence.
-        if self.context().udf(function).is_ok_and(|it| !it.inner().is::<SequenceFunction>())
-            || self.has_macro(function)
-        {
-            return Ok(None);
-        }
         let counts = if function == SETVAL { 2..=3 } else { 1..=1 };
         let name = args.first().filter(|_| counts.contains(&args.len()));
         let name = name.map(|it| unparenthesized(it)).ok_or_else(|| not_constant(function))?;

@@ -5,7 +5,6 @@ use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place};
 use swath_common::notes::NoteTag;
 use swath_dataset::columns::stray_value::StrayValue;
 use swath_formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use swath_sql::binder::identifiers;
 
 use super::{Inference, InferredColumn, Inputs, OpenSource};
 
@@ -67,9 +66,8 @@ impl Inputs {
         {
             return;
         }
-        let mentioned = identifiers::mentioned_parts(&self.statement);
         for OpenSource { dataset, .. } in &self.sources {
-            dataset.notes.use_columns(mentioned.iter().map(String::as_str));
+            dataset.notes.use_columns(self.mentioned.iter().map(String::as_str));
         }
     }
 

@@ -12,7 +12,7 @@ mod order;
 mod overrides;
 mod text_fields;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{DataType, Field};
@@ -28,8 +28,7 @@ use swath_formats::parquet::viewed;
 use swath_plan::builders::{columns_of, projected};
 use swath_plan::field_text::{find_sources, text_type};
 use swath_sql::locations::fields::find_fields;
-use swath_sql::locations::scan_hints::may_compare_columns;
-use swath_sql::statement::Statement as SqlStatement;
+use swath_sql::survey::Survey;
 
 use self::overrides::Override;
 pub(crate) use self::overrides::{AssignedField, TypeChange, TypeOverrides};
@@ -44,7 +43,8 @@ use super::rebind::{Need, Planning, Unplanned};
 #[derive(Debug)]
 pub(crate) struct Inputs {
     /// The statement before desugaring.
-    statement: SqlStatement,
+    /// The parts of the names in the statement, in lower case.
+    mentioned: HashSet<String>,
     pub(super) is_summary: bool,
     sources: Vec<OpenSource>,
     columns: Vec<InferredColumn>,
@@ -145,7 +145,7 @@ impl InferredColumn {
 impl Inputs {
     /// None if the use of no column matters, so that such a statement is not analyzed.
     pub(super) fn new(
-        statement: &SqlStatement,
+        survey: &Survey,
         is_summary: bool,
         tables: &Registered<'_>,
         planner: &Planner<'_>,
@@ -171,12 +171,12 @@ impl Inputs {
         }
         let may_type_fields =
             sources.iter().any(|source| !text_fields::find_fields(&source.dataset).is_empty())
-                && (planner.destination.is_table() || may_compare_columns(statement));
+                && (planner.destination.is_table() || survey.may_compare_columns());
         let has_notes = planner.executor.notes.has_column_notes();
         let has_orders = sources.iter().any(|source| source.dataset.has_string_orders());
         (!columns.is_empty() || may_type_fields || has_notes || has_orders).then(|| {
             Arc::new(Inputs {
-                statement: statement.clone(),
+                mentioned: survey.mentioned_parts(),
                 is_summary,
                 sources,
                 columns,

@@ -45,7 +45,7 @@ use datafusion::arrow::datatypes::{Field, Schema};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_sql::ast::{ObjectName, Query};
 use swath_sql::binder::definition::Definition;
-use swath_sql::binder::identifiers::{table_references, view_key};
+use swath_sql::binder::identifiers::view_key;
 use swath_sql::locations::sources::{Purpose, Source};
 use swath_sql::locations::view_location::only_table;
 use swath_sql::statement::copy::{CopyInto, WrittenOptions};
@@ -98,10 +98,9 @@ async fn resolve_load(
     let mut written = copy.options.clone();
     let statement = WrittenLoad::new(copy, request.statement);
     let options = LoadOptions { statement, ..LoadOptions::take(&mut written)? };
-    let mut query = Query::clone(&copy.query).into();
-    planner.resolve(&mut query, request).await?;
+    let query = planner.resolve(Query::clone(&copy.query).into(), request).await?;
     if options.on_changed == OnChanged::Replace
-        && table_references(&query).iter().any(|it| relation_key(it) == view_key(&copy.table))
+        && query.survey().tables.iter().any(|it| relation_key(it) == view_key(&copy.table))
     {
         return Err(reads_target_error());
     }

@@ -30,7 +30,9 @@ use crate::binder::identifiers::{name_parts, normalize};
 use crate::binder::plans::{contains, is_volatile};
 use crate::binder::scope::Scope;
 use crate::binder::{Binder, Interrupt, Result, error_at};
-use crate::desugar::{BY_ROW_SHAPE, BY_TYPE, ROW_COMPARISON, ROW_SEARCH, TRIED_DIVISION};
+use crate::desugar::{
+    BY_ROW_SHAPE, BY_TYPE, Functions, ROW_COMPARISON, ROW_SEARCH, TRIED_DIVISION, substring_start,
+};
 use crate::macros::MacroPart;
 use crate::parser::markers::ASSIGNED;
 use crate::types::explicit_casts::explicit_cast;
@@ -160,11 +162,6 @@ impl Binder<'_> {
         call: &ast::Function,
         scope: &Scope<'_>,
     ) -> Result<Option<Expr>> {
-        let state = self.state;
-        let is_registered = || {
-            state.scalar_functions().contains_key(name)
-                || state.aggregate_functions().contains_key(name)
-        };
         Ok(Some(match name {
             "unnest" | "unnest_outer" => match self.bind_unnest(call, scope)? {
                 (value, fields) if fields.is_empty() || arguments(call).len() > 1 => value,
@@ -177,15 +174,9 @@ impl Binder<'_> {
                     .into());
                 }
             },
-            "enum_code" | "enum_range" if !is_registered() => {
-                self.bind_enum_call(name, call, scope)?
-            }
-            "date_diff" | "datediff" if !is_registered() => {
-                self.bind_date_difference(DATE_DIFF, call, scope)?
-            }
-            "date_sub" | "datesub" if !is_registered() => {
-                self.bind_date_difference(DATE_SUB, call, scope)?
-            }
+            "enum_code" | "enum_range" => self.bind_enum_call(name, call, scope)?,
+            "date_diff" | "datediff" => self.bind_date_difference(DATE_DIFF, call, scope)?,
+            "date_sub" | "datesub" => self.bind_date_difference(DATE_SUB, call, scope)?,
             ASSIGNED => {
                 check_assigned(self.bind_exprs(positional_arguments(call)?, scope)?, scope)?
             }
@@ -392,8 +383,10 @@ impl Binder<'_> {
             }
             Sql::Substring { expr, substring_from, substring_for, .. } => {
                 let first = build::number(1);
+                let written = substring_from.as_deref().unwrap_or(&first);
+                let start = substring_start(expr, written, Functions(self.state));
                 let args = self.bind_exprs(
-                    [&**expr, substring_from.as_deref().unwrap_or(&first)]
+                    [&**expr, start.as_ref().unwrap_or(written)]
                         .into_iter()
                         .chain(substring_for.as_deref()),
                     scope,

@@ -66,7 +66,7 @@ impl Binder<'_> {
                 _ => self.call_builtin(name, args)?,
             },
             (_, [value]) => self.convert_to_json(value.clone(), scope)?,
-            _ => return Err(wrong_arguments("to_json(value)").into()),
+            _ => return Err(wrong_arguments("to_json(value)").subject("to_json").into()),
         }))
     }
 

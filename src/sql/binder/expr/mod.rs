@@ -25,6 +25,7 @@ mod subquery;
 mod type_errors;
 pub(super) mod unify;
 mod window;
+mod written;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::DFSchema;
@@ -46,37 +47,27 @@ pub(super) use self::names::{AliasUses, Resolved, column_not_found, volatile_ali
 pub(super) use self::subquery::check_one_column;
 use super::scope::{Input, Outer, Scope};
 use super::{Binder, Interrupt, Result, recurse};
+use crate::built_in;
+use crate::desugar::{Budget, Functions, rewrite_expr};
 use crate::types::explicit_casts::{check_no_time_from_number, explicit_cast};
 use crate::types::json_conversion::SqlType;
 use crate::types::logical::{LogicalType, LogicalTypeExt};
 use crate::types::postgres_literals::{holds_strings, names_bytea, with_dimensions};
 use crate::types::{implicit_casts, type_names};
-use crate::written_operations::Written;
 
 impl Binder<'_> {
     pub(super) fn bind_expr(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {
-        let is_logical = matches!(
-            syntax,
-            ast::Expr::BinaryOp { op: ast::BinaryOperator::And | ast::BinaryOperator::Or, .. }
-        );
         self.bind_operand(scope, |binder| {
-            let checks_operations = binder.environment.checks_operations;
-            if checks_operations && let Some(written) = Written::parse(syntax) {
-                return binder.bind_written(&written, scope);
-            }
-            let expr = if is_logical {
-                binder.bind_operation(syntax, scope)
+            if binder.environment.checks_operations {
+                binder.bind_checked(syntax, scope)
             } else {
-                binder.resolve_overload(syntax, scope)
-            }?;
-            if checks_operations && type_errors::is_checked(&expr) {
-                type_errors::check_operands(&expr, scope.schema())?;
+                binder.bind_plain_form(syntax, scope)
             }
-            Ok(expr)
         })
     }
 
-    fn bind_operation(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {
+    /// Binds an expression, or what it stands for if it is shorthand or a composed function.
+    fn bind_plain_form(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {
         // A repeated grouping key keeps its meaning, although aliases may hide the columns in it.
         if let Some(key) =
             scope.aliases_hide_all_but.into_iter().flatten().find(|key| key.syntax == Some(syntax))
@@ -84,6 +75,34 @@ impl Binder<'_> {
         {
             return Ok(key.expr.clone());
         }
+        if let Some(budget) = &mut self.budget {
+            budget.count_node()?;
+        }
+        match syntax {
+            ast::Expr::BinaryOp { op: ast::BinaryOperator::And | ast::BinaryOperator::Or, .. } => {
+                self.bind_operation(syntax, scope)
+            }
+            _ => recurse(|| self.bind_rewritten(syntax, scope)),
+        }
+    }
+
+    fn bind_rewritten(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {
+        let Some(plain) = rewrite_expr(syntax, Functions(self.state))?.map(Box::new) else {
+            return self.resolve_overload(syntax, scope);
+        };
+        let is_outermost = self.budget.is_none();
+        self.budget.get_or_insert(Budget::new(self.statement.survey().size.written_count));
+        let bound = self.bind_expr(&plain, scope);
+        if is_outermost {
+            self.budget = None;
+        }
+        match bound {
+            Err(Interrupt::Invalid(error)) => Err(built_in::blame_alias(syntax, error).into()),
+            other => other,
+        }
+    }
+
+    fn bind_operation(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {
         let expr = recurse(|| match syntax {
             // Chains of operators are deep, so they avoid the large frame of `bind_node`.
             ast::Expr::BinaryOp {

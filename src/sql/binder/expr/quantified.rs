@@ -18,7 +18,7 @@ use crate::binder::plans::{
 };
 use crate::binder::scope::Scope;
 use crate::binder::{Binder, Result};
-use crate::desugar::is_repeatable;
+use crate::desugar::Functions;
 
 impl Binder<'_> {
     pub(super) fn compare_with_subquery(
@@ -29,7 +29,7 @@ impl Binder<'_> {
         query: &ast::Query,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
-        let may_repeat = is_repeatable(value, self.state);
+        let may_repeat = Functions(self.state).is_repeatable(value);
         let (value, rows) = self.bind_members(value, op, query, scope)?;
         let is_all = quantifier == SetQuantifier::All;
         let shared = make_repeatable(rows.clone(), &mut self.last_id)?;

@@ -1,7 +1,7 @@
 //! The errors for a call or an operator that does not accept its operands.
 //!
 //! DataFusion finds most of these after binding, in its own words and without a position. Checking
-//! each operation takes time, so the binder does it only when it binds a failed statement again.
+//! each operation takes time, so only the attempt after such an error does it.
 
 use datafusion::arrow::compute::can_cast_types;
 use datafusion::arrow::datatypes::DataType;
@@ -14,36 +14,53 @@ use swath_common::error::{Detail, Error, ErrorCode, Place};
 use swath_common::sql_type::sql_type_name;
 use swath_common::traverse::Traverse;
 use swath_functions::errors::wrong_argument_type;
-use swath_functions::registry::{self, written_name};
+use swath_functions::registry::{self, INTERNAL_PREFIX, written_name};
 
+use super::operators::plan_operator;
+use super::written::{Written, expansion_of, list_parts};
 use crate::binder::plans::{contains, is_subquery};
 use crate::binder::scope::Scope;
 use crate::binder::{Binder, Interrupt, Result};
 use crate::unsupported::check_types;
-use crate::written_operations::{LAMBDA, Written};
 
-/// The start of the names of the functions that only the binder calls.
-const INTERNAL_PREFIX: &str = "swath_";
+/// Takes the place of a type for an operand that is a lambda.
+const LAMBDA: &str = "lambda";
 
 impl Binder<'_> {
-    /// Binds an operation, and gives its errors the written name and the position.
-    pub(super) fn bind_written(
-        &mut self,
-        written: &Written<'_>,
-        scope: &Scope<'_>,
-    ) -> Result<Expr> {
+    /// Binds an expression and checks its operands. The errors of an operation that the user wrote
+    /// get its name and its position, whatever it was rewritten to.
+    pub(super) fn bind_checked(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {
+        if self.written_parts.as_ref().is_some_and(|parts| !parts.contains(syntax)) {
+            return self.bind_and_check(syntax, scope);
+        }
+        // Copying the operands of each link in a chain would take quadratic time.
+        let is_plain =
+            matches!(syntax, ast::Expr::BinaryOp { op, .. } if plan_operator(op).is_ok());
+        let parts = (!is_plain).then(|| list_parts(syntax));
+        let outer_parts = std::mem::replace(&mut self.written_parts, parts);
         let request_count = self.requests.list.len();
-        let bound = self.bind_expr(written.body, scope);
-        for position in request_count..self.requests.list.len() {
-            let error = self.requests.list[position].error.clone();
-            self.requests.list[position].error = self.describe_written(written, error, scope);
-        }
-        match bound {
-            Err(Interrupt::Invalid(error)) => {
-                Err(self.describe_written(written, error, scope).into())
+        let mut bound = self.bind_and_check(syntax, scope);
+        let has_errors = bound.is_err() || self.requests.list.len() > request_count;
+        if has_errors && let Some(written) = Written::new(syntax) {
+            for position in request_count..self.requests.list.len() {
+                let error = self.requests.list[position].error.clone();
+                self.requests.list[position].error = self.describe_written(&written, error, scope);
             }
-            other => other,
+            if let Err(Interrupt::Invalid(error)) = bound {
+                bound = Err(self.describe_written(&written, error, scope).into());
+            }
         }
+        self.written_parts = outer_parts;
+        bound
+    }
+
+    fn bind_and_check(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {
+        let expr = self.bind_plain_form(expansion_of(syntax), scope)?;
+        let is_leaf = matches!(expr, Expr::Column(_) | Expr::Literal(..) | Expr::Placeholder(_));
+        if !is_leaf && !is_subquery(&expr) {
+            check_operands(&expr, scope.schema())?;
+        }
+        Ok(expr)
     }
 
     fn describe_written(
@@ -56,7 +73,7 @@ impl Binder<'_> {
         if error.written_name().is_some() || !error.may_be_about_operands() {
             return error;
         }
-        let name = written.name;
+        let name = written.name.as_str();
         // What a call has become does not concern its user.
         let is_about_other =
             error.rejecting_operation().is_some_and(|it| !it.eq_ignore_ascii_case(name));
@@ -82,7 +99,7 @@ impl Binder<'_> {
     }
 
     fn name_type(&mut self, operand: &ast::Expr, scope: &Scope<'_>) -> String {
-        if matches!(operand, ast::Expr::Identifier(name) if name.value == LAMBDA) {
+        if matches!(operand, ast::Expr::Lambda(_)) {
             return LAMBDA.to_string();
         }
         let request_count = self.requests.list.len();
@@ -164,12 +181,6 @@ fn check_filter(operation: &Expr, schema: &DFSchema) -> std::result::Result<(), 
         }
         _ => Ok(()),
     }
-}
-
-/// Whether the binder checks this kind of expression when it binds a failed statement again.
-pub(super) fn is_checked(expr: &Expr) -> bool {
-    !is_subquery(expr)
-        && !matches!(expr, Expr::Column(_) | Expr::Literal(..) | Expr::Placeholder(_))
 }
 
 fn coerce(operation: &Expr, schema: &DFSchema) -> std::result::Result<(), DataFusionError> {

@@ -1,4 +1,4 @@
-//! Calls with an OVER clause. Desugaring has inlined named windows.
+//! Calls with an OVER clause. The windows that have a definition have been inlined.
 
 use std::sync::Arc;
 
@@ -22,6 +22,7 @@ use crate::binder::plans::{contains, is_unnest, is_window};
 use crate::binder::scope::Scope;
 use crate::binder::windows::default_frame;
 use crate::binder::{Binder, Result};
+use crate::desugar::undefined_window;
 use crate::types::assignment::check_assignment;
 use crate::types::implicit_casts;
 
@@ -35,11 +36,11 @@ impl Binder<'_> {
         scope: &Scope<'_>,
     ) -> Result<Expr> {
         let window = match over {
-            ast::WindowType::WindowSpec(window)
-                if window.window_name.is_none() && call.within_group.is_empty() =>
-            {
-                window
+            ast::WindowType::NamedWindow(name)
+            | ast::WindowType::WindowSpec(ast::WindowSpec { window_name: Some(name), .. }) => {
+                return Err(undefined_window(name).into());
             }
+            ast::WindowType::WindowSpec(window) if call.within_group.is_empty() => window,
             _ => return Err(unsupported_syntax(call)),
         };
         let aggregate = self.state.aggregate_functions().get(name);

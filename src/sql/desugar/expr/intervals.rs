@@ -9,7 +9,7 @@ use crate::ast::build;
 use crate::ast::inspect::text_in;
 
 /// The same interval as a string in units that DataFusion reads correctly.
-pub(super) fn rewrite_interval(interval: &Interval) -> Option<Expr> {
+pub(in crate::desugar) fn rewrite_interval(interval: &Interval) -> Option<Expr> {
     let unit = interval.leading_field.as_ref();
     let text = match interval.value.as_ref() {
         // `INTERVAL '2' QUARTER`

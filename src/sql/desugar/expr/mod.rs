@@ -1,7 +1,7 @@
 //! Expression desugaring: dispatches each operator, call and literal to the rewrite for its topic.
 //!
-//! Expressions are rewritten bottom-up and a replacement is not visited again, so it must contain
-//! only forms that DataFusion plans correctly. A rewrite returns `None` when it does not apply.
+//! A rewrite returns `None` when it does not apply. Its result is rewritten in turn, so it must not
+//! apply to that. Those that keep their function apply only to the calls that a user wrote.
 
 mod casts;
 mod intervals;
@@ -16,24 +16,42 @@ use datafusion::sql::sqlparser::ast::{
     BinaryOperator, CastKind, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments,
     UnaryOperator, Value,
 };
-pub(super) use operators::{negate_base, quantify_list_searches};
+pub(super) use intervals::rewrite_interval;
+use swath_common::error::Result;
 use swath_functions::datetime::parts::canonical_date_part;
 pub(super) use window::is_general_window;
 pub(super) use workarounds::check_clauses;
 
 use super::{Functions, row_values, subqueries, to_char};
 use crate::ast::build;
-use crate::ast::inspect::{arguments, only_arg, text_in};
-use crate::parser::dialect::{GLOB, NOT_GLOB};
+use crate::ast::call_sites::is_written;
+use crate::ast::inspect::{arguments, is_called, only_arg, text_in};
+use crate::parser::dialect::{GLOB, IN_VALUE, NOT_GLOB, NOT_IN_VALUE};
 
-/// The replacement for an expression whose children are already rewritten, if it needs one.
-pub(super) fn rewrite_expr(expr: &Expr, functions: Functions<'_>) -> Option<Expr> {
+/// The replacement for an expression, if it needs one.
+pub(super) fn rewrite_expr(expr: &Expr, functions: Functions<'_>) -> Result<Option<Expr>> {
+    match expr {
+        Expr::Function(call) if is_called(call, "try") => {
+            only_arg(call).map_or(Ok(None), |tried| try_expr::rewrite_try(tried, functions))
+        }
+        Expr::Function(call) => Ok(rewrite_call(call)),
+        _ => Ok(subqueries::quantified_value_as_comparison(expr, functions)
+            .or_else(|| rewrite_operation(expr, functions))),
+    }
+}
+
+fn rewrite_operation(expr: &Expr, functions: Functions<'_>) -> Option<Expr> {
     let is_ilike = matches!(expr, Expr::ILike { .. });
     match expr {
         Expr::BinaryOp { left, op: BinaryOperator::Custom(op), right }
             if op == GLOB || op == NOT_GLOB =>
         {
             Some(patterns::rewrite_glob(left, right, op == NOT_GLOB))
+        }
+        Expr::BinaryOp { left, op: BinaryOperator::Custom(op), right }
+            if op == IN_VALUE || op == NOT_IN_VALUE =>
+        {
+            Some(operators::quantify_list_search(left, right, op == NOT_IN_VALUE))
         }
         Expr::BinaryOp { left, op, right } => match operators::function_for_operator(op) {
             Some(name) => Some(build::call(name, [left.as_ref().clone(), right.as_ref().clone()])),
@@ -50,7 +68,7 @@ pub(super) fn rewrite_expr(expr: &Expr, functions: Functions<'_>) -> Option<Expr
         {
             Some(workarounds::negate_interval(expr))
         }
-        Expr::Function(function) => rewrite_call(function, functions),
+        Expr::UnaryOp { op: UnaryOperator::Minus, expr } => operators::negate_base(expr),
         Expr::Cast { kind, expr, data_type, .. } => casts::rewrite_cast(
             data_type,
             expr,
@@ -84,15 +102,6 @@ pub(super) fn rewrite_expr(expr: &Expr, functions: Functions<'_>) -> Option<Expr
         Expr::SimilarTo { negated, expr, pattern, escape_char } => {
             patterns::rewrite_similar_to(expr, pattern, escape_char.as_ref(), *negated)
         }
-        Expr::Substring { expr: text, substring_from: Some(from), substring_for, .. } => {
-            Some(Expr::Substring {
-                substring_from: Some(Box::new(substring_start(text, from, functions)?)),
-                expr: text.clone(),
-                substring_for: substring_for.clone(),
-                special: true,
-                shorthand: true,
-            })
-        }
         Expr::AtTimeZone { timestamp, time_zone } => Some(build::call(
             "at_time_zone",
             [timestamp.as_ref().clone(), time_zone.as_ref().clone()],
@@ -101,21 +110,20 @@ pub(super) fn rewrite_expr(expr: &Expr, functions: Functions<'_>) -> Option<Expr
             .or_else(|| workarounds::literal_in_list_as_or(expr)),
         Expr::InSubquery { .. } => row_values::rewrite_row_comparison(expr, functions)
             .or_else(|| operators::rewrite_in_values(expr)),
-        Expr::Interval(interval) => intervals::rewrite_interval(interval),
         _ => None,
     }
 }
 
 /// The replacement for a function call, if it needs one.
-fn rewrite_call(function: &Function, functions: Functions<'_>) -> Option<Expr> {
+fn rewrite_call(function: &Function) -> Option<Expr> {
+    let is_written = is_written(&function.name);
     match function.name.to_string().to_ascii_lowercase().as_str() {
-        "try" => try_expr::rewrite_try(only_arg(function)?, functions),
         "struct_pack" => nested::pack_fields(arguments(function)),
         "struct_insert" | "struct_update" => nested::pack_named_arguments(function),
-        "regexp_replace" => {
+        "regexp_replace" if is_written => {
             with_arg(function, 2, |replacement| Some(patterns::rewrite_replacement(replacement)))
         }
-        "to_char" | "date_format" | "to_date" | "to_timestamp" => {
+        "to_char" | "date_format" | "to_date" | "to_timestamp" if is_written => {
             to_char::rewrite_template_call(function)
         }
         // `date_trunc('months', d)`
@@ -127,7 +135,7 @@ fn rewrite_call(function: &Function, functions: Functions<'_>) -> Option<Expr> {
         "list_transform" | "array_transform" | "array_filter" => {
             nested::rewrite_indexed_lambda(function)
         }
-        "lag" | "lead" => workarounds::shift_without_offset(function)
+        "lag" | "lead" if is_written => workarounds::shift_without_offset(function)
             .or_else(|| window::rewrite_computed_default(function)),
         _ => window::rewrite_sliding_bool_aggregate(function)
             .or_else(|| workarounds::sort_distinct_aggregate(function)),
@@ -136,7 +144,7 @@ fn rewrite_call(function: &Function, functions: Functions<'_>) -> Option<Expr> {
 
 /// The start of a substring, where a negative `from` counts from the end, as in all engines but
 /// PostgreSQL. It lies before the string if that is too short.
-fn substring_start(text: &Expr, from: &Expr, functions: Functions<'_>) -> Option<Expr> {
+pub(crate) fn substring_start(text: &Expr, from: &Expr, functions: Functions<'_>) -> Option<Expr> {
     use BinaryOperator::{Lt, Minus, Plus};
     let end =
         || build::binary(build::call("character_length", [text.clone()]), Plus, build::number(1));
@@ -157,7 +165,7 @@ fn substring_start(text: &Expr, from: &Expr, functions: Functions<'_>) -> Option
     }
 }
 
-/// A call with an argument changed.
+/// A call with an argument changed. It no longer counts as written.
 fn with_arg(
     function: &Function,
     at: usize,
@@ -169,5 +177,6 @@ fn with_arg(
         return None;
     };
     *arg = change(arg)?;
+    function.name = build::object_name(function.name.to_string());
     Some(Expr::Function(function))
 }

@@ -1,15 +1,10 @@
 //! Operators that DataFusion lacks or defines differently: `^`, `~`, `&&`, `^@`, `<->`, and forms
 //! of IN.
 
-use std::ops::ControlFlow;
-
-use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Ident, SetExpr, UnaryOperator};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, SetExpr, UnaryOperator};
 
 use crate::ast::build::{self, nested};
-use crate::ast::visit::visit_expressions_mut;
-use crate::parser::dialect::{IN_VALUE, NOT_IN_VALUE};
 use crate::parser::markers::LISTED;
-use crate::statement::Statement;
 
 /// The function that a binary operator is shorthand for.
 pub(super) fn function_for_operator(op: &BinaryOperator) -> Option<&'static str> {
@@ -27,22 +22,19 @@ pub(super) fn rewrite_bitwise_not(operand: &Expr) -> Expr {
     nested(build::binary(build::minus_one(), BinaryOperator::Minus, nested(operand.clone())))
 }
 
-/// `-x ^ 2` is `(-x) ^ 2`: a sign binds before a power.
-pub(crate) fn negate_base(expr: &mut Expr) {
-    let is_power =
-        |expr: &Expr| matches!(expr, Expr::BinaryOp { op: BinaryOperator::BitwiseXor, .. });
-    let Expr::UnaryOp { op: op @ UnaryOperator::Minus, expr: inner } = expr else { return };
-    if !is_power(inner) {
-        return;
+/// The negation of an operand, if that is a power. `-x ^ 2` is `(-x) ^ 2`: a sign binds first.
+pub(super) fn negate_base(operand: &Expr) -> Option<Expr> {
+    if !matches!(operand, Expr::BinaryOp { op: BinaryOperator::BitwiseXor, .. }) {
+        return None;
     }
-    let (op, mut power) = (*op, inner.as_ref().clone());
+    let mut power = operand.clone();
     let mut base = &mut power;
     while let Expr::BinaryOp { left, op: BinaryOperator::BitwiseXor, .. } = base {
         base = left;
     }
-    let unsigned = std::mem::replace(base, Expr::Identifier(Ident::new("")));
-    *base = Expr::Nested(Box::new(Expr::UnaryOp { op, expr: Box::new(unsigned) }));
-    *expr = power;
+    let unsigned = std::mem::replace(base, build::null());
+    *base = nested(Expr::UnaryOp { op: UnaryOperator::Minus, expr: Box::new(unsigned) });
+    Some(power)
 }
 
 /// `x IN (VALUES (1), (2))` as `x IN (1, 2)`, which is also valid as an operand of OR.
@@ -63,19 +55,13 @@ pub(super) fn rewrite_membership(left: &Expr, right: &Expr, negated: bool) -> Op
     Some(Expr::InSubquery { expr: Box::new(left.clone()), subquery: subquery.clone(), negated })
 }
 
-/// `x IN list` and `x NOT IN list` as quantified comparisons, which the later rewrites know.
-pub(crate) fn quantify_list_searches(statement: &mut Statement) {
-    let _ = visit_expressions_mut(statement, |expr| {
-        if let Expr::BinaryOp { left, op: BinaryOperator::Custom(op), right } = &*expr
-            && (op == IN_VALUE || op == NOT_IN_VALUE)
-        {
-            let left = left.clone();
-            let right = Box::new(build::call(LISTED, [right.as_ref().clone()]));
-            *expr = match op == IN_VALUE {
-                true => Expr::AnyOp { left, compare_op: BinaryOperator::Eq, right, is_some: false },
-                false => Expr::AllOp { left, compare_op: BinaryOperator::NotEq, right },
-            };
-        }
-        ControlFlow::<()>::Continue(())
-    });
+/// `x IN list` and `x NOT IN list` as quantified comparisons.
+pub(super) fn quantify_list_search(value: &Expr, list: &Expr, negated: bool) -> Expr {
+    let left = Box::new(value.clone());
+    let right = Box::new(build::call(LISTED, [list.clone()]));
+    if negated {
+        Expr::AllOp { left, compare_op: BinaryOperator::NotEq, right }
+    } else {
+        Expr::AnyOp { left, compare_op: BinaryOperator::Eq, right, is_some: false }
+    }
 }

@@ -5,16 +5,48 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr, VisitorMut};
+use swath_common::error::{Error, Result};
 use swath_functions::list::higher_order;
 
 use crate::ast::build;
 use crate::ast::inspect::{is_called, is_subquery, text_in, unparenthesized};
-use crate::ast::visit::{has_outside_subqueries, visit_expressions_mut};
-use crate::desugar::{Functions, TRIED_DIVISION};
+use crate::ast::visit::{
+    flow, has, has_outside_subqueries, result, visit_expressions_mut, walk_mut,
+};
+use crate::desugar::{Budget, Functions, TRIED_DIVISION, rewrite_expr};
 
 /// Rewrites `TRY(expr)`, with the variants that do not fail where they exist.
-pub(super) fn rewrite_try(expr: &Expr, functions: Functions<'_>) -> Option<Expr> {
+pub(super) fn rewrite_try(expr: &Expr, functions: Functions<'_>) -> Result<Option<Expr>> {
+    let mut written_count = 0;
+    has(expr, |_| {
+        written_count += 1;
+        false
+    });
+    // A cast may be hidden in the definition of a function.
+    let mut plain = expr.clone();
+    result(walk_mut(&mut plain, &mut Rewriter { functions, budget: Budget::new(written_count) }))?;
+    Ok(try_plain(&plain, functions))
+}
+
+/// Rewrites all parts of an expression.
+struct Rewriter<'a> {
+    functions: Functions<'a>,
+    budget: Budget,
+}
+
+impl VisitorMut for Rewriter<'_> {
+    type Break = Error;
+
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        while let Some(plain) = flow(rewrite_expr(expr, self.functions))? {
+            *expr = plain;
+        }
+        flow(self.budget.count_node())
+    }
+}
+
+fn try_plain(expr: &Expr, functions: Functions<'_>) -> Option<Expr> {
     let is_failing_cast = |part: &Expr| matches!(part, Expr::Cast { .. }) && can_fail(part);
     let is_evaluated_separately = |part: &Expr| {
         is_subquery(part)

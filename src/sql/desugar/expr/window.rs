@@ -12,12 +12,14 @@ use crate::ast::window_call::{WindowCall, classify_window_call};
 use crate::binder::identifiers::written_name;
 use crate::desugar::Functions;
 
-/// Whether an expression is a general window call. Its evaluator needs no workaround.
+/// Whether a call is a general window call. Its evaluator needs no workaround.
 ///
 /// # Errors
 /// When the frame or the clauses of a window call are invalid.
-pub(in crate::desugar) fn is_general_window(expr: &Expr, functions: Functions<'_>) -> Result<bool> {
-    let Expr::Function(call) = expr else { return Ok(false) };
+pub(in crate::desugar) fn is_general_window(
+    call: &Function,
+    functions: Functions<'_>,
+) -> Result<bool> {
     let Some(WindowType::WindowSpec(window)) = &call.over else { return Ok(false) };
     let name = written_name(&call.name).to_lowercase();
     let form = classify_window_call(call, window, &name, functions.is_aggregate(&name))?;

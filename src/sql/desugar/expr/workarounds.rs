@@ -17,8 +17,10 @@ use crate::desugar::Functions;
 ///
 /// # Errors
 /// When a call has such a clause.
-pub(in crate::desugar) fn check_clauses(expr: &Expr, functions: Functions<'_>) -> Result<()> {
-    let Expr::Function(function) = expr else { return Ok(()) };
+pub(in crate::desugar) fn check_clauses(
+    function: &Function,
+    functions: Functions<'_>,
+) -> Result<()> {
     let in_list = match &function.args {
         FunctionArguments::List(list) => {
             list.duplicate_treatment == Some(DuplicateTreatment::Distinct)

@@ -7,13 +7,15 @@ use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::from::{parse_table, parse_table_name, table_argument};
+use super::other_statements;
 use super::query::{parse_query_or_tables, parse_rest, starts_query, starts_table_name};
 use super::select::parse_select_all;
 use crate::ast::build;
 use crate::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
-use crate::parser::markers::{NESTED_STATEMENT, TABLE_INFO, TABLE_OR_LOCATION};
+use crate::parser::dialect::SwathDialect;
+use crate::parser::markers::{TABLE_INFO, TABLE_OR_LOCATION};
 use crate::statement::delegated::{Delegated, DelegatedKind};
-use crate::statement::{Statement, no_effect};
+use crate::statement::{Statement, nested, no_effect};
 
 /// The settings that DuckDB has without the prefix `swath.`: their names there, here, and their
 /// defaults.
@@ -36,15 +38,34 @@ pub(super) fn starts_inspection<'t>(mut tokens: impl Iterator<Item = &'t Token> 
         }
 }
 
-/// Such a statement up to the closing parenthesis of a subquery. A marker holds its text.
+/// Such a statement as a subquery.
 pub(super) fn parse_as_query(parser: &mut Parser<'_>) -> Parse<Box<Query>> {
-    let (start, mut depth) = (parser.index(), 0_usize);
-    while !parser.is_at_end() && (depth > 0 || *parser.ahead(0) != Token::RParen) {
-        depth += usize::from(*parser.ahead(0) == Token::LParen);
-        depth -= usize::from(*parser.ahead(0) == Token::RParen);
-        parser.advance_token();
+    let statement = if parser.consume_word("summarize") {
+        Some(Statement::Summarize(parse_query_or_tables(parser)?))
+    } else if !parser.is_ahead(0, Keyword::SHOW) {
+        Some(parse_describe(parser)?)
+    } else if let Some(alias) = parse_alias_statement(parser)? {
+        Some(alias)
+    } else {
+        other_statements::convert(parse_enclosed_show(parser)?).ok()
+    };
+    match statement.and_then(nested::to_query) {
+        Some(query) => Ok(Box::new(query)),
+        None => parser.fail("a SHOW without a filter"),
     }
-    Ok(Box::new(select_from_call(NESTED_STATEMENT, build::text(parser.text_since(start)))))
+}
+
+/// sqlparser would take all words up to the end of the text for the name of a setting.
+fn parse_enclosed_show(parser: &mut Parser<'_>) -> Parse<ast::Statement> {
+    let mut tokens = Vec::new();
+    while !matches!(parser.ahead(0), Token::RParen | Token::EOF) {
+        tokens.push(parser.next_token());
+    }
+    let dialect = SwathDialect::default();
+    let mut enclosed = Parser::new(&dialect).with_tokens_with_locations(tokens);
+    let statement = enclosed.parse_statement()?;
+    enclosed.expect_token(&Token::EOF)?;
+    Ok(statement)
 }
 
 fn select_from_call(function: &str, argument: Expr) -> Query {
@@ -86,7 +107,7 @@ fn is_history(parser: &Parser<'_>) -> bool {
     let name_end = (2..).step_by(2).find(|at| *parser.ahead(*at) != Token::Period).unwrap_or(2);
     is_word(parser.ahead(0), "history")
         && starts_table_name(parser.ahead(1))
-        && (matches!(parser.ahead(name_end), Token::SemiColon | Token::EOF)
+        && (matches!(parser.ahead(name_end), Token::SemiColon | Token::RParen | Token::EOF)
             || parser.is_ahead(name_end, Keyword::LIMIT))
 }
 

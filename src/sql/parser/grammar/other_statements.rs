@@ -71,7 +71,7 @@ fn parse_pragma_assignment(parser: &mut Parser<'_>) -> Parse<Option<ast::Set>> {
     })
 }
 
-fn convert(statement: ast::Statement) -> Result<Statement> {
+pub(super) fn convert(statement: ast::Statement) -> Result<Statement> {
     use ast::Statement as Node;
     if let Some(error) = unsupported_statement(&statement) {
         return Err(error);

@@ -82,7 +82,7 @@ pub(in crate::parser) fn is_query_in_parens(parser: &Parser<'_>) -> bool {
 /// `(query)`, or a statement that returns rows, such as `(DESCRIBE t)`.
 pub(super) fn parse_subquery(parser: &mut Parser<'_>) -> Parse<Box<Query>> {
     parser.in_parens(|parser| match inspect::starts_inspection(parser.remaining()) {
-        true => inspect::parse_as_query(parser),
+        true => nest(|| inspect::parse_as_query(parser)),
         false => parse_query(parser),
     })
 }
