@@ -80,7 +80,7 @@ use datafusion::logical_expr::{Expr, ScalarUDF};
 use datafusion::prelude::SessionContext;
 use datetime::to_timestamp;
 use json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT};
-use json::{contains, strict};
+use json::contains;
 use list::{higher_order, range, set_ops};
 pub use math::random::draw as draw_random;
 use math::{bit_count, checked_arithmetic, finite, random, range_check, round, shift_right};
@@ -96,10 +96,6 @@ const ANY_INTEGER: DataType = DataType::Decimal128(20, 0);
 
 /// Adds our UDFs to a context, replacing DataFusion's functions of the same names.
 pub fn register(context: &mut SessionContext) {
-    // It only fails for a registry that takes no functions.
-    let _ = datafusion_functions_json::register_all(context);
-    strict::register(context);
-    json::computed_path::register(context);
     context.register_udaf(sum::sum());
     context.register_udaf(compensated_sum::avg());
     context.register_udaf(min_max::max());
@@ -211,8 +207,6 @@ pub fn adapt_arguments(name: &str, args: &mut [Expr], schema: &DFSchema) {
         aggregate::binned_histogram::widen_values(args, schema);
     } else if name == "array_sort" {
         args.iter_mut().skip(1).for_each(list::select::adapt_sort_option);
-    } else if matches!(name, "json_get" | "json_get_array") {
-        strict::reject_invalid_or_too_deep(name, args, schema);
     } else if let (COMPUTED_JSON | COMPUTED_TEXT, [_, index]) = (name, args) {
         let is_index = |data_type: &DataType| {
             is_integer_decimal(data_type)
@@ -234,7 +228,6 @@ pub fn internal_function(name: &str) -> Option<ScalarUDF> {
         shift_right::NAME => Some(shift_right::function()),
         math::decimal_product::NAME => Some(math::decimal_product::function()),
         sum::NARROW_TOTAL => Some(sum::narrow_total()),
-        strict::COMPLETE => Some(strict::complete()),
         cast::opaque::NAME => Some(cast::opaque::function()),
         bounds::size_check::NAME => Some(bounds::size_check::function()),
         lossless::NAME => Some(lossless::function()),

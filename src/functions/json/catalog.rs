@@ -158,7 +158,6 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT to_json({'a': [1, 2]})")
         .aliases(&["array_to_json", "json_quote", "row_to_json"])
         .properties(&[ReturnsJson]),
-    unlisted("swath_complete_json").properties(&[HiddenInExplain]),
     unlisted("swath_embed_json").properties(&[ReturnsJson]),
     unlisted("swath_encode_json"),
     unlisted("swath_json").properties(&[ReturnsJson]),

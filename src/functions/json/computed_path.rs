@@ -5,13 +5,12 @@ use datafusion::arrow::array::{AsArray, StringViewArray, StringViewBuilder};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
-use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
-use datafusion::prelude::SessionContext;
 
 use super::arguments::{plain_strings, with_stack};
+use super::getters::{json_as_text, json_get_json};
 use super::path;
 use super::select::Selector;
 use super::value::Json;
@@ -21,14 +20,9 @@ pub const COMPUTED_JSON: &str = "swath_json_extract";
 /// `json ->> path`
 pub const COMPUTED_TEXT: &str = "swath_json_extract_string";
 
-/// Adds both functions to a context that has the functions for keys.
-pub(crate) fn register(context: &SessionContext) {
-    for (name, by_key) in [(COMPUTED_JSON, "json_get_json"), (COMPUTED_TEXT, "json_as_text")] {
-        if let Ok(inner) = context.udf(by_key) {
-            let function = ComputedPath { name, inner: inner.as_ref().clone() };
-            context.register_udf(ScalarUDF::new_from_impl(function));
-        }
-    }
+pub(super) fn functions() -> [ScalarUDF; 2] {
+    [(COMPUTED_JSON, json_get_json()), (COMPUTED_TEXT, json_as_text())]
+        .map(|(name, inner)| ScalarUDF::new_from_impl(ComputedPath { name, inner }))
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]

@@ -1,6 +1,5 @@
 //! JSON containment: `json_contains(json, value)` tests whether a value occurs anywhere in a
-//! document, as in DuckDB. The function of that name in `datafusion-functions-json` looks for a key
-//! instead.
+//! document, as in DuckDB.
 
 use datafusion::arrow::array::{ArrayRef, AsArray, BooleanArray};
 use datafusion::arrow::datatypes::DataType;

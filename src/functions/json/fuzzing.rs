@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, StringViewArray};
-use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::arrow::array::{ArrayRef, StringViewArray};
 use datafusion::common::ScalarValue;
-use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs};
-use datafusion_functions_json::udfs::{json_as_text_udf, json_get_json_udf};
+use datafusion::logical_expr::ColumnarValue;
 use serde::de::IgnoredAny;
 
+use super::getters::find_in_rows;
 use super::index::extract;
 use super::scan;
 
@@ -30,19 +29,12 @@ fn check(text: &str, row_count: usize, paths: &[&str]) {
             let index = step.parse::<i64>();
             ColumnarValue::Scalar(index.map_or(ScalarValue::from(step), ScalarValue::from))
         }));
-        for (unquotes, general) in [(true, json_as_text_udf()), (false, json_get_json_udf())] {
+        for unquotes in [true, false] {
             let Some(found) = extract(&args, unquotes) else {
                 assert!(!scan::accepts(text), "{text}");
                 continue;
             };
-            let expected = general.inner().invoke_with_args(ScalarFunctionArgs {
-                args: args.clone(),
-                arg_fields: Vec::new(),
-                number_rows: row_count,
-                return_field: Arc::new(Field::new("", DataType::Utf8, true)),
-                config_options: Arc::default(),
-            });
-            let expected = expected.and_then(|it| it.into_array(row_count)).expect("strings");
+            let expected = find_in_rows(&args, row_count, unquotes).expect("strings");
             assert_eq!(&found, &expected, "{path} in {text}");
             assert!(is_valid, "{path} in {text}");
             assert_eq!(Arc::weak_count(&array), 1, "the paths share one index");
@@ -52,7 +44,8 @@ fn check(text: &str, row_count: usize, paths: &[&str]) {
 
 #[cfg(test)]
 mod tests {
-    use datafusion_functions_json::udfs::{json_length_udf, json_object_keys_udf};
+    use datafusion::arrow::array::AsArray;
+    use datafusion::arrow::datatypes::UInt64Type;
     use swath_testing::mutations::check_mutations;
 
     use super::super::children;
@@ -78,24 +71,18 @@ mod tests {
         for text in scan::sample_documents() {
             let array = StringViewArray::from(vec![Some(text.as_str()), None]);
             let args = vec![ColumnarValue::Array(Arc::new(array))];
-            for (found, general) in [
-                (children::list_keys(&args), json_object_keys_udf()),
-                (children::count(&args), json_length_udf()),
-            ] {
-                let Some(found) = found else {
-                    assert!(!scan::accepts(&text), "{text}");
-                    continue;
-                };
-                let expected = general.inner().invoke_with_args(ScalarFunctionArgs {
-                    args: args.clone(),
-                    arg_fields: Vec::new(),
-                    number_rows: 2,
-                    return_field: Arc::new(Field::new("", found.data_type().clone(), true)),
-                    config_options: Arc::default(),
-                });
-                let expected = expected.and_then(|it| it.into_array(2)).expect("an array");
-                assert_eq!(&found, &expected, "{text}");
-            }
+            let (Some(keys), Some(lengths)) = (children::list_keys(&args), children::count(&args))
+            else {
+                assert!(!scan::accepts(&text), "{text}");
+                continue;
+            };
+            let json = Json::parse(&text).expect("a valid document");
+            let keys = keys.as_list::<i32>().value(0);
+            let expected = json.children().filter_map(|(key, _)| key);
+            assert!(keys.as_string::<i32>().iter().flatten().eq(expected), "{text}");
+            let length = lengths.as_primitive::<UInt64Type>().iter().next().flatten();
+            let has_children = matches!(json, Json::Array(_) | Json::Object(_));
+            assert_eq!(length, has_children.then(|| json.children().count() as u64), "{text}");
         }
     }
 

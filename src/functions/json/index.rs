@@ -11,7 +11,7 @@ use std::borrow::Cow;
 use std::cell::RefCell;
 use std::sync::{Arc, Weak};
 
-use datafusion::arrow::array::{Array, ArrayRef, StringBuilder};
+use datafusion::arrow::array::{Array, StringArray, StringBuilder};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::ColumnarValue;
 
@@ -55,7 +55,7 @@ enum Step<'a> {
 }
 
 /// The result of `json_as_text` if `unquotes`, else of `json_get_json`, if all documents are valid.
-pub(super) fn extract(args: &[ColumnarValue], unquotes: bool) -> Option<ArrayRef> {
+pub(super) fn extract(args: &[ColumnarValue], unquotes: bool) -> Option<StringArray> {
     let [ColumnarValue::Array(array), path @ ..] = args else { return None };
     let path: Vec<_> = path.iter().map(to_step).collect::<Option<_>>()?;
     let key = Arc::downgrade(array);
@@ -87,7 +87,7 @@ fn extract_rows(
     nodes: &mut Vec<Node>,
     path: &[Step<'_>],
     unquotes: bool,
-) -> Option<ArrayRef> {
+) -> Option<StringArray> {
     let mut results = StringBuilder::with_capacity(strings.len(), 8 * strings.len());
     let mut parents = Vec::with_capacity(path.len());
     for (row, text) in strings.iter().enumerate() {
@@ -103,7 +103,7 @@ fn extract_rows(
             nodes[row].first_child = UNKNOWN;
         }
     }
-    Some(Arc::new(results.finish()))
+    Some(results.finish())
 }
 
 struct Document<'a, 'n> {

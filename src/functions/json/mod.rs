@@ -1,4 +1,4 @@
-//! JSON functions, which extend those of `datafusion-functions-json`.
+//! JSON functions.
 
 pub mod arguments;
 pub mod blobs;
@@ -6,13 +6,13 @@ pub(crate) mod catalog;
 mod children;
 pub mod computed_path;
 pub(crate) mod contains;
-mod deep;
 pub mod documents;
 mod edit;
 pub mod encode;
 pub mod entries;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;
+mod getters;
 mod index;
 pub mod leaves;
 pub mod lookup;
@@ -20,9 +20,9 @@ pub mod path;
 mod projection;
 pub(super) mod scan;
 mod select;
-pub(crate) mod strict;
 pub mod structure;
 pub mod transform;
+pub mod union;
 pub mod unquote;
 mod value;
 pub mod variant;
@@ -34,9 +34,11 @@ pub fn is_json_function(name: &str) -> bool {
     super::registry::is_in_catalog(name, &[catalog::FUNCTIONS])
 }
 
-/// The functions that parse whole documents.
 pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
     documents::functions()
+        .chain(getters::functions())
+        .chain(computed_path::functions())
+        .chain(union::functions())
         .chain(lookup::functions())
         .chain(transform::functions())
         .chain(entries::functions())

@@ -13,7 +13,7 @@ use super::scan;
 use crate::errors::invalid_json;
 
 /// The most levels of a document, and the most steps of a path.
-/// Limit (Functions): Nesting depth of a document in JSON functions
+/// Limit (Functions): Nesting depth of a document in JSON functions, other than extraction by keys
 pub(super) const DEPTH_MAX: usize = 1000;
 /// How many characters of a document an error shows.
 const SHOWN_LEN_MAX: usize = 60;
@@ -173,6 +173,9 @@ fn write_string(text: &str, out: &mut fmt::Formatter<'_>) -> fmt::Result {
     out.write_char('"')
 }
 
+/// A value with its key, if it is in an object.
+pub(super) type RawChild<'a> = (Option<Cow<'a, str>>, RawJson<'a>);
+
 /// The text of a valid value, without surrounding spaces.
 #[derive(Clone, Copy)]
 pub(super) struct RawJson<'a>(pub(super) &'a str);
@@ -212,6 +215,27 @@ impl<'a> RawJson<'a> {
             Some(b'"') => Reader { rest: self.0 }.read_string().map(Some),
             _ => self.minify().map(Some),
         }
+    }
+
+    /// The same, but an array or an object keeps its spaces.
+    pub(super) fn text(self) -> Result<Option<Cow<'a, str>>> {
+        if self.0.starts_with(['{', '[']) {
+            Ok(Some(Cow::Borrowed(self.0)))
+        } else {
+            self.unquote()
+        }
+    }
+
+    /// The elements of an array, or the keys and values of an object, however deep they are.
+    pub(super) fn children(self) -> Result<Option<Vec<RawChild<'a>>>> {
+        let Some(rest) = self.0.strip_prefix(['{', '[']) else { return Ok(None) };
+        let mut reader = Reader { rest };
+        let mut children = Vec::new();
+        while !reader.closes() {
+            let key = self.0.starts_with('{').then(|| reader.read_string()).transpose()?;
+            children.push((key, reader.take_value()));
+        }
+        Ok(Some(children))
     }
 }
 
@@ -279,6 +303,25 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Consumes a value without building it.
+    fn take_value(&mut self) -> RawJson<'a> {
+        self.peek();
+        let start = self.rest;
+        let mut depth = 0_usize;
+        while let Some(byte) = self.peek() {
+            match byte {
+                b'[' | b'{' => depth += self.take(1).len(),
+                b']' | b'}' => depth = depth.saturating_sub(self.take(1).len()),
+                b'"' => _ = self.take_string(),
+                _ => _ = self.read_word(),
+            }
+            if depth == 0 {
+                break;
+            }
+        }
+        RawJson(&start[..start.len() - self.rest.len()])
+    }
+
     fn read_word(&mut self) -> Json<'a> {
         let is_part = |byte: &u8| !byte.is_ascii_whitespace() && !b",]}".contains(byte);
         match self.take(self.rest.bytes().take_while(is_part).count()) {
@@ -289,7 +332,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn read_string(&mut self) -> Result<Cow<'a, str>> {
+    /// Consumes a string with its quotes, and tells whether it has escapes.
+    fn take_string(&mut self) -> (&'a str, bool) {
         let (bytes, mut end, mut has_escapes) = (self.rest.as_bytes(), 1, false);
         while let Some(len) = bytes.get(end..).and_then(|rest| memchr::memchr2(b'"', b'\\', rest)) {
             end += len;
@@ -298,9 +342,15 @@ impl<'a> Reader<'a> {
             }
             (end, has_escapes) = (end + 2, true);
         }
-        let quoted = self.take(end + 1);
+        (self.take(end + 1), has_escapes)
+    }
+
+    fn read_string(&mut self) -> Result<Cow<'a, str>> {
+        let (quoted, has_escapes) = self.take_string();
         if !has_escapes {
-            return Ok(Cow::Borrowed(quoted.get(1..end).unwrap_or_default()));
+            return Ok(Cow::Borrowed(
+                quoted.get(1..quoted.len().saturating_sub(1)).unwrap_or_default(),
+            ));
         }
         let text = serde_json::from_str::<String>(quoted);
         text.map(Cow::Owned).map_err(|error| invalid_json(&excerpt(quoted), &error))

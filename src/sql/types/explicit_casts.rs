@@ -6,6 +6,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, cast, try_cast};
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::sql_type::sql_type_name;
 use swath_functions::cast::table::{cast_level, find_time_from_number};
+use swath_functions::json;
 
 use super::implicit_casts::nearest_double;
 
@@ -29,6 +30,9 @@ pub(crate) fn explicit_cast(
     }
     // An invalid value is reported later.
     let source = value.get_type(schema).unwrap_or(DataType::Null);
+    if json::union::is_union(&source) && source != target {
+        return explicit_cast(json::union::unquote(value), target, is_try, schema);
+    }
     check_no_time_from_number(&source, &target)?;
     if cast_level(&source, &target).is_none() {
         let hint = format!("to read its text as that type: x::VARCHAR::{}", sql_type_name(&target));
