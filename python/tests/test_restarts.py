@@ -45,12 +45,6 @@ def late_key_in_json(directory):
     return "FROM 'late.jsonl'", "late"
 
 
-def late_nanoseconds(_):
-    time = f"to_timestamp_nanos(n * 1000 + (n = {LATE_ROW})::INT)::TIMESTAMP_NS"
-    sql = f"SELECT n AS id, '{WORDS}' || n AS text, {time} AS code FROM range({ROW_COUNT}) t(n)"
-    return sql, "1970-01-01 00:00:00.091500001"
-
-
 def command(*arguments):
     run = subprocess.run([sys.executable, "-m", "swath", "--no-cache", *arguments], capture_output=True, text=True)
     assert run.returncode == 0, run.stderr
@@ -132,7 +126,6 @@ def server(sql):
             url, notes = f"postgresql://swath:a%20test%20password@127.0.0.1:{port}", []
             with psycopg.connect(url, autocommit=True) as connection:
                 connection.add_notice_handler(lambda notice: notes.append(notice.message_primary))
-                # A timestamp of this protocol has no nanoseconds.
                 result = connection.pgconn.exec_(f"SELECT id, text, code::VARCHAR FROM ({sql})".encode())
                 assert not result.error_message
                 rows = [[(result.get_value(row, at) or b"").decode() for at in range(3)] for row in range(result.ntuples)]
@@ -158,7 +151,7 @@ CONSUMERS = {
 }
 
 
-@pytest.mark.parametrize("cause", [late_string_in_csv, late_fraction_in_csv, late_key_in_json, late_nanoseconds])
+@pytest.mark.parametrize("cause", [late_string_in_csv, late_fraction_in_csv, late_key_in_json])
 def test_each_consumer_gets_the_same_rows_and_notes(cause, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     sql, late_value = cause(tmp_path)

@@ -22,9 +22,11 @@ pub fn sql_type_name(data_type: &DataType) -> String {
         | DataType::BinaryView
         | DataType::FixedSizeBinary(_) => "BLOB".into(),
         DataType::Date32 | DataType::Date64 => "DATE".into(),
+        DataType::Time64(TimeUnit::Nanosecond) => "TIME_NS".into(),
         DataType::Time32(_) | DataType::Time64(_) => "TIME".into(),
         DataType::Timestamp(TimeUnit::Nanosecond, None) => "TIMESTAMP_NS".into(),
         DataType::Timestamp(_, None) => "TIMESTAMP".into(),
+        DataType::Timestamp(TimeUnit::Nanosecond, Some(_)) => "TIMESTAMPTZ(9)".into(),
         DataType::Timestamp(_, Some(_)) => "TIMESTAMPTZ".into(),
         DataType::Interval(_) | DataType::Duration(_) => "INTERVAL".into(),
         DataType::Decimal32(precision, scale)

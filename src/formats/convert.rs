@@ -49,8 +49,7 @@ pub fn convert_named(name: &str, array: &ArrayRef, to: &Field) -> Result<ArrayRe
         if convert_column(array, &coarser).is_err() {
             return error;
         }
-        // Without a precision, a TIMESTAMPTZ has nanoseconds.
-        let coarser = sql_type_name(&coarser).replace("TIMESTAMPTZ", "TIMESTAMPTZ(6)");
+        let coarser = sql_type_name(&coarser);
         let error = Error::data(format!(
             "cannot read `{name}` in nanoseconds: a value is outside the years 1677 to 2262"
         ))

@@ -33,7 +33,6 @@ use super::array_function::udf_with_signature;
 use super::array_udf;
 use super::cast::from_string;
 use super::comparison::keys::KeyFunction;
-use super::datetime::units::{Extent, extent_of};
 use super::errors::wrong_argument_type;
 use super::list::set_ops;
 use super::math::{decimal_division, decimal_product};
@@ -123,14 +122,22 @@ impl ExprPlanner for OperatorPlanner {
             let (left, right) = (signed(expr.left), signed(expr.right));
             return Ok(PlannerResult::Planned(binary_expr(left, Operator::Minus, right)));
         }
+        // DataFusion would add a date and a time in nanoseconds.
+        let is_coarse_time =
+            |given: &DataType| is_time(given) && *given != DataType::Time64(TimeUnit::Nanosecond);
         if is_shifted
-            && is_time(&right)
+            && is_coarse_time(&right)
             && expr.left.get_type(schema).is_ok_and(|left| left == DataType::Date32)
-            && extent_of(&expr.left) == Extent::Far
         {
-            // DataFusion would add them in nanoseconds.
             let right = cast(expr.right, INTERVAL);
             return self.plan_binary_op(RawBinaryExpr { right, ..expr }, schema);
+        }
+        if expr.op == BinaryOperator::Plus
+            && right == DataType::Date32
+            && expr.left.get_type(schema).is_ok_and(|left| is_coarse_time(&left))
+        {
+            let swapped = RawBinaryExpr { left: expr.right, right: expr.left, op: expr.op };
+            return self.plan_binary_op(swapped, schema);
         }
         if is_shifted
             && right != DataType::Date32
@@ -308,7 +315,7 @@ fn has_hours(interval: &Expr) -> bool {
 /// For a type that is coarser than microseconds, its unit and the type to widen it to.
 fn finer_time_type(time: &DataType) -> Option<(TimeUnit, DataType)> {
     match time {
-        DataType::Time32(unit) => Some((*unit, DataType::Time64(TimeUnit::Nanosecond))),
+        DataType::Time32(unit) => Some((*unit, DataType::Time64(TimeUnit::Microsecond))),
         DataType::Timestamp(unit @ (TimeUnit::Second | TimeUnit::Millisecond), zone) => {
             Some((*unit, DataType::Timestamp(TimeUnit::Microsecond, zone.clone())))
         }

@@ -70,7 +70,6 @@ pub fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
         Arc::new(analyzer::varying_subqueries::VaryingSubqueries),
         Arc::new(analyzer::resolve_grouping_function::GroupingCalls),
         Arc::new(regex_match_all::RULE),
-        Arc::new(analyzer::coarse_timestamps::RULE),
         Arc::new(string_casts::EXPLICIT_RULE),
         Arc::new(workarounds::grouping_set_names::GroupingSetNames),
         Arc::new(range_frames::RangeFrames),

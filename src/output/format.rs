@@ -2,6 +2,7 @@
 
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
+use std::sync::Arc;
 
 use datafusion::arrow::array::{
     Array, ArrayRef, RecordBatch, RecordBatchOptions, RecordBatchWriter,
@@ -18,6 +19,7 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::logical_type::LogicalType;
 use swath_common::string_view::compact;
 use swath_common::values::display::{has_empty_string, is_finite};
+use swath_formats::parquet::raw_types::with_exact_intervals;
 
 use super::encode::csv::CsvWriter;
 use super::encode::html::HtmlWriter;
@@ -25,7 +27,7 @@ use super::encode::inserts::InsertWriter;
 use super::encode::json::{JsonWriter, with_unique_names};
 use super::encode::list::ListWriter;
 use super::encode::markdown::MarkdownWriter;
-use super::encode::parquet_lookahead;
+use super::encode::parquet::ParquetWriter;
 use super::encode::parquet_types::has_duration;
 use super::terminal::line::LineWriter;
 use super::terminal::table::{TableOptions, TableStyle, TableWriter};
@@ -89,11 +91,6 @@ pub struct FileOptions {
     pub no_statistics: bool,
     /// The keys and values that a Parquet footer gets besides its own.
     pub metadata: std::collections::BTreeMap<String, String>,
-    /// Types that Parquet keeps in nanoseconds, even if the first rows fit microseconds.
-    #[serde(with = "swath_common::arrow_serde")]
-    pub nanosecond_types: Vec<DataType>,
-    /// The same for columns, by name.
-    pub nanosecond_columns: Vec<String>,
     /// Whether Parquet stores intervals in a form that holds any value, and that only swath reads.
     pub has_exact_intervals: bool,
     /// The Parquet file whose schema and metadata this one takes.
@@ -462,7 +459,7 @@ impl OutputFormat {
                 // Readers cannot distinguish columns with the same name.
                 let schema = with_unique_names(schema);
                 let properties = parquet_properties(options, &schema)?;
-                parquet_lookahead::writer(out, schema, properties, options)
+                parquet_writer(out, schema, properties, options)
             }
             #[cfg(feature = "excel")]
             OutputFormat::Xlsx => {
@@ -557,7 +554,7 @@ impl OutputFormat {
             }
             OutputFormat::Parquet => {
                 let options = parquet_properties(&FileOptions::default(), schema)?;
-                parquet_lookahead::writer(
+                parquet_writer(
                     out,
                     with_unique_names(schema),
                     options,
@@ -635,4 +632,18 @@ impl<W: RecordBatchWriter + Send> RowWriter for IpcWriter<W> {
     fn finish(self: Box<Self>) -> io::Result<()> {
         self.0.close().map_err(io::Error::other)
     }
+}
+
+fn parquet_writer<'a>(
+    out: impl Write + Send + 'a,
+    mut schema: SchemaRef,
+    properties: WriterProperties,
+    options: &FileOptions,
+) -> io::Result<Box<dyn RowWriter + 'a>> {
+    if options.has_exact_intervals {
+        let fields = Vec::from_iter(schema.fields().iter().map(with_exact_intervals));
+        schema = Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()));
+    }
+    let template = options.template.as_deref();
+    Ok(Box::new(ParquetWriter::new(out, &schema, (properties, template), options.thread_count)?))
 }

@@ -28,7 +28,6 @@ pub use self::encode::html::escape;
 pub use self::encode::json::with_unique_names;
 pub use self::encode::parquet_logical::mark_logical_types;
 pub use self::encode::parquet_template::ParquetTemplate;
-pub use self::encode::parquet_types::has_nanoseconds;
 pub use self::format::{Compression, FileOptions, OutputFormat, RowWriter, Sheets};
 pub use self::partition::names::{
     DATE_PARTS, is_code, is_code_of_key, is_null_partition_word, key_and_value, null_word_key,

@@ -67,6 +67,7 @@ SHAPES = {
     "asof_date": Shape("SELECT s.id, r.clock FROM $sales s ASOF «|LEFT» JOIN $rates r ON «|s.store = r.store AND» s.due «>=|<=» r.clock"),
     "zone_casts": Shape("SELECT cust, moment::«DATE|TIMESTAMP», clock::TIMESTAMPTZ, due < moment, clock >= moment FROM $customers c WHERE $where(c:customers)"),
     "far_dates": Shape("SELECT id FROM $events WHERE moment < CASE WHEN qty > «0|20» THEN DATE '9999-12-31' ELSE DATE '2024-03-31' END AND moment < (CASE WHEN qty > 5 THEN DATE '9999-12-31' ELSE DATE '2024-06-30' END)::TIMESTAMPTZ"),
+    "nanoseconds": Shape("SELECT id FROM $events WHERE moment::TIMESTAMP::TIMESTAMP_NS < (CASE WHEN qty > «0|20» THEN DATE '2200-12-31' ELSE DATE '2024-03-31' END)::TIMESTAMP_NS"),
     "other_zone": Shape("SELECT cust, «clock AT TIME ZONE 'Asia/Kolkata'|hour(clock AT TIME ZONE 'America/New_York')», clock AT TIME ZONE 'Pacific/Auckland' FROM $customers"),
     "interval_keys": Shape("SELECT count(*), min(id) FROM $sales GROUP BY to_days(store) + to_hours(qty * «6|24»)"),
     # NULL, NaN and -0.0

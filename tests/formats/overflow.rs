@@ -76,7 +76,9 @@ fn a_time_in_microseconds_that_nanoseconds_cannot_hold() {
     write_arrow(&dir.path().join("a.arrow"), &times);
     fs::write(dir.path().join("a.parquet"), encode_parquet(&times)).expect("written");
     for name in ["a.arrow", "a.parquet"] {
-        check_error("FROM $path", &dir.path().join(name), "a time of day is out of range");
+        let sql = "FROM read_parquet($path, types => {'v': 'TIME_NS'})";
+        let sql = if name == "a.arrow" { sql.replace("parquet", "arrow") } else { sql.to_string() };
+        check_error(&sql, &dir.path().join(name), "a time of day is out of range");
     }
 }
 

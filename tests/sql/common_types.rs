@@ -136,7 +136,7 @@ fn intermediate_results_take_far_dates() {
             }
         }
         check(&session, &["@ > #", "# BETWEEN z AND @"], ["coalesce(d, z)", "now()"], "true");
-        assert!(session.query(&select("@ = #", ["coalesce(d, z)", "d - 1"])).is_err());
+        check(&session, &["@ = #"], ["coalesce(d, z)", "d - 1"], "false");
         for value in ["coalesce(d, z)", "greatest(ts, z)", "if(yes, d, z)", "d + z::TIME"] {
             check(&session, &parts, [value, ""], "9999");
         }
@@ -186,12 +186,17 @@ fn nanoseconds_are_kept() {
     for other in some_of(["ts", "d", "ts::TIMESTAMPTZ", "ts::TIMESTAMPTZ(6)", "DATE '2024-01-01'"])
     {
         let union = "SELECT max(x) FROM (SELECT @ AS x FROM t UNION SELECT # FROM t)";
-        let places = [RESULTS, &[union, "#::TIMESTAMPTZ + (@ - #)"]].concat();
+        let places = [RESULTS, &[union, "#::TIMESTAMPTZ(9) + (@ - #)"]].concat();
         check(&session, &places, ["z", other], "2024-01-01 10:00:00.123456789");
         check(&session, EQUALITIES, ["z", other], "false");
     }
     check(&session, &["coalesce(@, #)"], ["z", "'9999-12-31'"], "2024-01-01 10:00:00.123456+");
-    check(&session, &["coalesce(@, #)"], ["s", "now()"], "2024-01-01 10:00:00.123456789");
+    check(
+        &session,
+        &["coalesce(@, #)"],
+        ["s", "now()::TIMESTAMPTZ(9)"],
+        "2024-01-01 10:00:00.123456789",
+    );
     for other in ["d", "DATE '9999-12-31'"] {
         check(&session, &["ts IN (@, #)", "ts BETWEEN @ AND #"], ["z", other], "false");
     }

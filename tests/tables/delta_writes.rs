@@ -513,17 +513,17 @@ fn the_commits_replace_a_missing_or_empty_checkpoint() {
 }
 
 #[test]
-fn only_a_timestamp_literal_loses_its_nanoseconds() {
+fn a_copy_never_drops_nanoseconds() {
     let table = Table::new();
     let copy = |kind: &str| {
         let value = format!("{kind} '2024-01-01 10:00:00.1234567'");
         table.query(&format!("COPY (SELECT {value} AS t) TO 'T' (FORMAT delta, APPEND)"))
     };
-    let answer = copy("TIMESTAMP").expect("written");
-    assert!(answer.notes().iter().any(|note| note.message.contains("only microseconds")));
     assert!(copy("TIMESTAMP(6)").expect("written").notes().is_empty());
-    let error = copy("TIMESTAMP_NS").expect_err("a changed value");
-    assert!(error.message().contains("without changing it"), "{error}");
+    for kind in ["TIMESTAMP", "TIMESTAMP_NS"] {
+        let error = copy(kind).expect_err("a changed value");
+        assert!(error.message().contains("without changing it"), "{error}");
+    }
     assert_eq!(table.run("SELECT DISTINCT t::VARCHAR FROM 'T'"), "2024-01-01 10:00:00.123456");
 }
 

@@ -60,19 +60,22 @@ fn nanoseconds_of_input_files_are_kept() {
 }
 
 #[test]
-fn late_nanoseconds_restart_the_write() {
-    let engine = Engine::builder().threads(1).build().expect("opens");
-    let directory = tempfile::tempdir().expect("made");
-    let path = directory.path().join("t");
-    // Small files have small row groups, which limit how many rows are held back.
-    let copy = format!(
-        "COPY (SELECT to_timestamp_nanos(n * 1000 + n // 159999) AS t FROM range(160000) t(n))
-         TO '{}' (FILE_SIZE_BYTES '4MB')",
-        path.display()
-    );
-    engine.query(&copy).expect("written");
-    let totals = format!("SELECT count(*), max(epoch_ns(t)) FROM '{}'", path.display());
-    let totals = crate::slt::rows(&engine.query(&totals).expect("read")).concat();
-    assert_eq!(totals, ["160000", "159999001"]);
-    assert!(stored_type(&path.join("part-00000.parquet")).contains("(ns"));
+fn computed_times_have_microseconds() {
+    let (engine, directory) = (Engine::open().expect("opens"), tempfile::tempdir().expect("made"));
+    let path = directory.path().join("t.parquet");
+    for value in [
+        "day::TIMESTAMPTZ",
+        "day + TIME '10:00'",
+        "TIME '10:00' + day",
+        "day::TIMESTAMP AT TIME ZONE 'Asia/Tokyo'",
+        "time_bucket(INTERVAL 1 MONTH, day)",
+        "date_bin(INTERVAL 1 HOUR, day)",
+        "to_timestamp(epoch(day))",
+        "to_timestamp(day::VARCHAR)",
+        "range(day::TIMESTAMP, day + INTERVAL 1 HOUR, INTERVAL 1 HOUR)",
+        "greatest(day, now())",
+    ] {
+        let query = format!("SELECT {value} AS t FROM (VALUES (DATE '9999-12-30')) t(day)");
+        check(&engine, &path, &query, "µs");
+    }
 }

@@ -3,7 +3,7 @@
 All connections of an SQLAlchemy engine share one `swath.Connection`, so that they have the same
 tables in memory and one memory limit.
 
-A `Float` with a precision up to 24 is a REAL, and `DateTime(timezone=True)` is a TIMESTAMPTZ(6).
+A `Float` with a precision up to 24 is a REAL, and `DateTime(timezone=True)` is a TIMESTAMPTZ.
 """
 
 from __future__ import annotations

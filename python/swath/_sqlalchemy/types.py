@@ -110,7 +110,7 @@ class TypeCompiler(GenericTypeCompiler):
         return "REAL" if type_.precision and type_.precision <= 24 else "DOUBLE"
 
     def visit_TIMESTAMP(self, type_: Any, **kw: Any) -> str:
-        return "TIMESTAMPTZ(6)" if type_.timezone else "TIMESTAMP"
+        return "TIMESTAMPTZ" if type_.timezone else "TIMESTAMP"
 
     def visit_INTERVAL(self, type_: Any, **kw: Any) -> str:
         return "INTERVAL"
@@ -140,8 +140,8 @@ _REFLECTED: dict[str, Callable[[], types.TypeEngine]] = {
     "DATE": types.DATE,
     "DOUBLE": types.DOUBLE,
     "INTERVAL": types.Interval,
-    "TIME": types.TIME,
-    **dict.fromkeys(["TIMESTAMPTZ", "TIMESTAMPTZ(6)"], lambda: types.TIMESTAMP(timezone=True)),
+    **dict.fromkeys(["TIME", "TIME_NS"], types.TIME),
+    **dict.fromkeys(["TIMESTAMPTZ", "TIMESTAMPTZ(9)"], lambda: types.TIMESTAMP(timezone=True)),
     "VARCHAR": types.VARCHAR,
 }
 

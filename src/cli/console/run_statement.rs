@@ -548,12 +548,7 @@ impl StatementRunner<'_> {
                 last_result.borrow_mut().push(&batch);
             }
             let batch = answer.to_stored(batch, format)?;
-            if let Err(failure) = writer.write(&batch).map_err(write_failure) {
-                if let Failure::Error(error) = &failure {
-                    answer.end_after(error);
-                }
-                return Err(failure);
-            }
+            writer.write(&batch).map_err(write_failure)?;
         }
         if let Some(counts) = counts {
             notes.add(NoteKind::Compared, counts.to_string());

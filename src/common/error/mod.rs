@@ -146,14 +146,8 @@ pub enum Detail {
     FarTimestamp,
     /// A field of this column does not fit its type, but would fit this SQL type, like all others.
     WiderType(String, String),
-    /// This column has nanoseconds, after a Parquet file was begun in microseconds.
-    LateNanoseconds(String),
     /// A text file of this dataset may have an encoding or an escape that its sample did not show.
     UnprovenDialect(u64),
-    /// TRY_CAST has met a valid timestamp that does not fit in nanoseconds.
-    FarTryCast,
-    /// A timestamp has digits that the microseconds of a Delta table do not hold.
-    TooFineForDelta,
     /// The message is DataFusion's or Arrow's.
     FromDataFusion,
     /// This function or operator of a plan does not accept its operands.
@@ -244,7 +238,7 @@ impl Error {
     /// A valid timestamp that a TIMESTAMPTZ in nanoseconds cannot hold.
     #[doc(hidden)]
     pub fn far_timestamp(what: &str) -> Self {
-        Error::data(format!("{what} is out of range for TIMESTAMPTZ (years 1677 to 2262)"))
+        Error::data(format!("{what} is out of range for TIMESTAMPTZ(9) (years 1677 to 2262)"))
             .with_code(ErrorCode::DatetimeOverflow)
             .with_detail(Detail::FarTimestamp)
     }
@@ -375,15 +369,6 @@ impl Error {
     #[doc(hidden)]
     pub fn has_detail(&self, detail: &Detail) -> bool {
         self.0.details.contains(detail)
-    }
-
-    /// The column of a [`Detail::LateNanoseconds`].
-    #[doc(hidden)]
-    pub fn late_nanoseconds(&self) -> Option<&str> {
-        self.0.details.iter().find_map(|detail| match detail {
-            Detail::LateNanoseconds(column) => Some(column.as_str()),
-            _ => None,
-        })
     }
 
     /// See [`Detail::UnwritableColumn`].

@@ -8,8 +8,6 @@ use super::{NoteKind, Notes};
 #[derive(Debug, Clone, Copy)]
 pub enum Difference {
     AngleBracketEscape,
-    CoarseLiteral,
-    CoarseTimestamps,
     ColumnNumbers,
     DecimalPrecision,
     JoinOrder,
@@ -32,14 +30,6 @@ impl Difference {
             Self::AngleBracketEscape => {
                 "`\\<` and `\\>` match the characters < and >, which need no backslash; for a word \
                  boundary, write \\b"
-            }
-            Self::CoarseLiteral => {
-                "a TIMESTAMP literal keeps only microseconds here, because Delta stores no more; to \
-                 ask for that, write TIMESTAMP(6)"
-            }
-            Self::CoarseTimestamps => {
-                "TRY_CAST to TIMESTAMPTZ keeps only microseconds here, because a value is outside \
-                 the years 1677 to 2262; to ask for that, write TIMESTAMPTZ(6)"
             }
             Self::JoinOrder => {
                 "a window without ORDER BY takes the rows of a join, IN or EXISTS in no particular \

@@ -270,9 +270,9 @@ fn merge_columns(
         )?);
     }
     for column in &mut columns {
-        // SQL's TIME has nanoseconds, and DataFusion cannot compare times of different units.
+        // SQL has no coarser TIME than one in microseconds.
         column.data_type = map_scalar_types(&column.data_type, &|scalar| match scalar {
-            DataType::Time32(_) | DataType::Time64(_) => DataType::Time64(TimeUnit::Nanosecond),
+            DataType::Time32(_) => DataType::Time64(TimeUnit::Microsecond),
             DataType::Null if column.guessed => DataType::Utf8View,
             other => other.clone(),
         });

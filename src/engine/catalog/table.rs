@@ -1,15 +1,15 @@
 //! The definition of a catalog table: its columns as SQL, and the types that Parquet can hold.
 //!
 //! A type is written by its SQL name if that means exactly the same type, and otherwise by its
-//! Arrow name, as in `ARROW('Timestamp(ms)')`.
+//! Arrow name, as in `ARROW('Timestamp(ms)')`. In this format, a TIME or a TIMESTAMPTZ without a
+//! precision has nanoseconds.
 
 use std::collections::HashSet;
 use std::sync::{Arc, LazyLock, OnceLock};
 
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, Schema, SchemaRef};
-use datafusion::common::{DFSchema, TableReference};
+use datafusion::common::TableReference;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
-use datafusion::logical_expr::ExprSchemable;
 use datafusion::prelude::SessionConfig;
 use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::Notes;
@@ -73,13 +73,7 @@ impl StoredTable {
         let field = |(name, sql_type): &(String, SqlType)| -> Result<Field> {
             let data_type = match type_names::argument_of(sql_type, ARROW_TYPE) {
                 Some(arrow) => arrow.parse().ok().as_ref().and_then(stored_type),
-                None if LogicalType::from_sql(sql_type).is_some() => {
-                    type_names::plan_type(sql_type.clone(), &PLANNER)
-                        .ok()
-                        .as_ref()
-                        .and_then(stored_type)
-                }
-                None => parse_type(&sql_type.to_string()),
+                None => plan_type(sql_type.clone()),
             };
             let unknown = || Error::data(format!("column `{name}` has an unsupported type"));
             Ok(Field::new(name, data_type.ok_or_else(unknown)?, true))
@@ -145,11 +139,8 @@ pub(super) fn format_table(
             .get(idx)
             .and_then(Option::as_ref)
             .map(|logical_type| logical_type.sql_name(field.data_type()));
-        let logical = logical.filter(|name| {
-            type_names::parse_type(name, &PLANNER).as_ref().and_then(stored_type).as_ref()
-                == Some(field.data_type())
-        });
         let data_type = logical
+            .and_then(|name| to_exact_name(name, field.data_type()))
             .or_else(|| format_type(field.data_type()))
             .ok_or_else(|| unsupported_type(field))?;
         Ok(format!("{} {data_type}", quote_name(field.name())))
@@ -204,8 +195,7 @@ fn stored_type(data_type: &DataType) -> Option<DataType> {
 }
 
 fn format_type(data_type: &DataType) -> Option<String> {
-    let sql = sql_type_name(data_type);
-    if parse_type(&sql).as_ref() == Some(data_type) {
+    if let Some(sql) = to_exact_name(sql_type_name(data_type), data_type) {
         return Some(sql);
     }
     let arrow = data_type.to_string();
@@ -221,10 +211,21 @@ static PLANNER: LazyLock<SessionState> = LazyLock::new(|| {
     builder.with_type_planner(Arc::new(SqlTypePlanner)).build()
 });
 
-fn parse_type(sql: &str) -> Option<DataType> {
-    let schema = DFSchema::empty();
-    let cast = PLANNER.create_logical_expr(&format!("CAST(NULL AS {sql})"), &schema).ok()?;
-    stored_type(&cast.get_type(&schema).ok()?)
+fn plan_type(mut sql_type: SqlType) -> Option<DataType> {
+    type_names::set_open_precisions(&mut sql_type, 9);
+    stored_type(&type_names::plan_type(sql_type, &PLANNER).ok()?)
+}
+
+/// The SQL name of a type as this format needs it, if that means exactly the same type.
+fn to_exact_name(mut name: String, data_type: &DataType) -> Option<String> {
+    let parse = |name: &str| type_names::parse_sql_type(name, &PLANNER, |_| {});
+    let mut sql_type = parse(&name)?;
+    if type_names::has_open_precision(&sql_type) {
+        type_names::set_open_precisions(&mut sql_type, 6);
+        name = sql_type.to_string();
+        sql_type = parse(&name)?;
+    }
+    (plan_type(sql_type).as_ref() == Some(data_type)).then_some(name)
 }
 
 fn unsupported_type(field: &Field) -> Error {

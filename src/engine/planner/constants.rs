@@ -46,8 +46,6 @@ impl Resolver<'_> {
             database: crate::catalog::names::DATABASE,
             schema: &self.catalog.current_schema(),
             checks_operations: false,
-            has_far_timestamps: false,
-            has_coarse_literals: false,
         };
         let Binding::Bound(BoundStatement::Plan(BoundPlan { plan, .. })) =
             binder::bind(&statement, environment)?

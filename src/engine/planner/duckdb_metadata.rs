@@ -60,7 +60,7 @@ fn rename_type(name: String) -> String {
     let item = name.trim_end_matches("[]");
     let renamed = match item {
         "REAL" => "FLOAT",
-        "TIMESTAMPTZ" => "TIMESTAMP WITH TIME ZONE",
+        "TIMESTAMPTZ" | "TIMESTAMPTZ(9)" => "TIMESTAMP WITH TIME ZONE",
         _ => return name,
     };
     name.replacen(item, renamed, 1)

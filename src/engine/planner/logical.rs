@@ -20,8 +20,8 @@ use swath_sql::binder::inferred_types::InferredColumns;
 use swath_sql::binder::{self, Binding, BoundPlan, BoundStatement, Environment, FoundTable};
 use swath_sql::locations::fields::find_fields;
 use swath_sql::statement::Statement as SqlStatement;
-use swath_sql::types::logical::LogicalTypes;
 use swath_sql::survey::Surveyed;
+use swath_sql::types::logical::LogicalTypes;
 use swath_sql::unsupported;
 
 use super::Planner;
@@ -139,8 +139,6 @@ impl Planner<'_> {
                 database: crate::catalog::names::DATABASE,
                 schema: &self.catalog.current_schema(),
                 checks_operations: self.checks_operations,
-                has_far_timestamps: self.executor.has_far_timestamps,
-                has_coarse_literals: self.executor.has_coarse_literals,
             };
             let query = match binder::bind(statement, environment)? {
                 Binding::Bound(bound)

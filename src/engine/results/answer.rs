@@ -48,8 +48,6 @@ pub struct AnswerStream {
     is_running: bool,
     has_returned_rows: bool,
     restart: Restart,
-    /// The columns in which the writer of an earlier attempt has met nanoseconds too late.
-    nanosecond_columns: Vec<String>,
     started: Instant,
     idle: IdleMemory,
     pub(crate) origin: Origin,
@@ -100,7 +98,6 @@ impl AnswerStream {
             is_running: true,
             has_returned_rows: false,
             restart: Restart::default(),
-            nanosecond_columns: executor.nanosecond_columns.clone(),
             started: executor.started,
             idle: IdleMemory::default(),
             origin: Origin::default(),
@@ -191,15 +188,7 @@ impl AnswerStream {
     /// The options with which the rows are written to a file.
     #[doc(hidden)]
     pub fn file_options(&self) -> FileOptions {
-        let nanosecond_columns = self.nanosecond_columns.clone();
-        FileOptions { nanosecond_columns, ..self.origin.file_options() }
-    }
-
-    /// Ends the stream because its writer has failed. If a [`Restart`] can cure that, the handle is
-    /// not canceled; the statement stops when it finds its reader gone.
-    #[doc(hidden)]
-    pub fn end_after(mut self, error: &Error) {
-        self.done |= error.late_nanoseconds().is_some();
+        self.origin.file_options()
     }
 
     /// What the result consists of.

@@ -76,7 +76,7 @@ impl AnswerStream {
         let export = Export { schema: &schema, kind: self.kind(), options, format };
         let types = self.types.clone();
         let batches = self.by_ref().map(|batch| to_stored(batch?, &types, format));
-        let mut report = export.write(batches, out).inspect_err(|error| self.end_after(error))?;
+        let mut report = export.write(batches, out)?;
         report.notes.extend(notes.list());
         Ok(report)
     }

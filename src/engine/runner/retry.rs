@@ -64,12 +64,6 @@ pub(super) enum Cause {
     NarrowType,
     /// A text file has an encoding or an escape that its sample did not show.
     LateDialect,
-    /// A value has nanoseconds, after a Parquet file was begun in microseconds.
-    LateNanoseconds,
-    /// TRY_CAST to TIMESTAMPTZ has met a year that only microseconds reach.
-    FarTimestamp,
-    /// A Delta table has refused nanoseconds, which may be those of a `TIMESTAMP` literal.
-    FineLiteral,
     /// A load that goes on without its bad files has found one, or is searching for one.
     BadFile,
 }
@@ -79,9 +73,8 @@ impl Cause {
         match self {
             // Each time, more of the files is inspected, which comes to an end.
             Cause::ProvisionalLayout | Cause::ShortSample => usize::MAX,
-            // These happen once for each column, and once for each location.
-            Cause::LateNanoseconds | Cause::LateDialect => usize::MAX,
-            Cause::FarTimestamp | Cause::FineLiteral => 1,
+            // This happens once for each location.
+            Cause::LateDialect => usize::MAX,
             Cause::BadFile => BAD_FILES_MAX,
             Cause::Conflict => CONFLICTS_MAX,
             Cause::Change => CHANGES_MAX,
@@ -104,7 +97,6 @@ pub(super) struct Attempts {
     /// A note for each widened column, and the error that has widened the first.
     widened: Vec<FileNote>,
     first_mismatch: Option<Error>,
-    nanosecond_columns: Vec<String>,
     /// The messages of the errors that were a [`Cause::Change`].
     transient_errors: Vec<String>,
 }
@@ -123,7 +115,6 @@ impl Attempts {
             bad_files: BadFiles::default(),
             widened: Vec::new(),
             first_mismatch: None,
-            nanosecond_columns: Vec::new(),
             transient_errors: Vec::new(),
         }
     }
@@ -159,20 +150,8 @@ impl Attempts {
             self.transient_errors.push(error.message().to_string());
             return self.count(Cause::Change);
         }
-        if let Some(column) = error.late_nanoseconds()
-            && !self.nanosecond_columns.iter().any(|known| known == column)
-        {
-            self.nanosecond_columns.push(column.to_string());
-            return self.count(Cause::LateNanoseconds);
-        }
         if error.has_detail(&Detail::LargerScale) {
             return self.count(Cause::NarrowType);
-        }
-        if error.has_detail(&Detail::FarTryCast) {
-            return self.count(Cause::FarTimestamp);
-        }
-        if error.has_detail(&Detail::TooFineForDelta) {
-            return self.count(Cause::FineLiteral);
         }
         if session.opener.record_unproven_dialect(error, sources) {
             return self.count(Cause::LateDialect);
@@ -290,9 +269,6 @@ impl Runner {
                 .moment
                 .clone()
                 .unwrap_or_else(|| attempts.findings.begin_moment()),
-            nanosecond_columns: attempts.nanosecond_columns.clone(),
-            has_far_timestamps: attempts.counts.contains_key(&Cause::FarTimestamp),
-            has_coarse_literals: attempts.counts.contains_key(&Cause::FineLiteral),
             ..Executor::new(runtime)
         };
         executor.cancellation.commit_point.fail_on_doubts(&executor.doubts);

@@ -61,12 +61,6 @@ pub(crate) struct Executor {
     pub(crate) moment: Moment,
     /// Set once rows have been written to a pipe, after which the statement cannot run again.
     pub(crate) has_emitted_rows: Arc<AtomicBool>,
-    /// The written columns in which an earlier attempt has met nanoseconds too late.
-    pub(crate) nanosecond_columns: Vec<String>,
-    /// Whether an earlier attempt has met a year that a TIMESTAMPTZ in nanoseconds does not reach.
-    pub(crate) has_far_timestamps: bool,
-    /// Whether a Delta table has refused the nanoseconds of an earlier attempt.
-    pub(crate) has_coarse_literals: bool,
     /// Keeps the data files of the catalog that the statement reads.
     pub(crate) catalog_lease: Option<Arc<dyn CatalogLease>>,
 }
@@ -96,9 +90,6 @@ impl Executor {
             in_flight: InFlight::default(),
             moment: Moment::default(),
             has_emitted_rows: Arc::default(),
-            nanosecond_columns: Vec::new(),
-            has_far_timestamps: false,
-            has_coarse_literals: false,
             catalog_lease: None,
         }
     }

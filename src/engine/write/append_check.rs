@@ -7,7 +7,6 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{DataType, Schema};
 use datafusion::logical_expr::LogicalPlan;
 use swath_common::error::{Error, Result};
-use swath_common::nested_types::map_scalar_types;
 use swath_common::platform::paths::path_text;
 use swath_common::sql_type::sql_type_name;
 use swath_common::values::parse::{DateOrder, Notation};
@@ -21,7 +20,7 @@ use swath_formats::csv::dialect::TotalRows;
 use swath_formats::parquet;
 use swath_formats::source_file::SourceFile;
 use swath_output::commit::DirectoryChanges;
-use swath_output::{FileOptions, OutputFormat, ParquetTemplate, StoreDirectory, has_nanoseconds};
+use swath_output::{FileOptions, OutputFormat, ParquetTemplate, StoreDirectory};
 use swath_sql::locations::sources::Source;
 use swath_storage::object_store::Objects;
 use swath_storage::sandbox::Sandbox;
@@ -102,19 +101,6 @@ pub(super) fn check_same_keys(shown: &str, existing: &[String], keys: &[String])
     Err(error.hint("to change the partition keys, use OVERWRITE, which deletes all existing rows"))
 }
 
-/// The types of the columns that have nanoseconds because their files do.
-pub(crate) fn nanosecond_types(dataset: &Dataset) -> impl Iterator<Item = DataType> {
-    // TIME is read in nanoseconds whatever its unit in the files.
-    let without_times = |data_type: &DataType| {
-        map_scalar_types(data_type, &|scalar| match scalar {
-            DataType::Time64(_) => DataType::Null,
-            other => other.clone(),
-        })
-    };
-    let types = dataset.columns.iter().map(|column| column.data_type.clone());
-    types.filter(move |data_type| has_nanoseconds(&without_times(data_type)))
-}
-
 /// The first Parquet file in a directory.
 pub(super) fn first_parquet_file(
     directory: &Path,
@@ -160,7 +146,6 @@ pub(super) fn match_existing_file(
             given.fields().iter().find(|field| field.name().eq_ignore_ascii_case(there.name()));
         let Some(new) = same.map(|field| field.data_type()) else { continue };
         let old = there.data_type();
-        options.nanosecond_types.extend(has_nanoseconds(old).then(|| new.clone()));
         // Readers can merge other pairs of types even if they are written differently.
         let is_sure = old.is_nested() != new.is_nested() || old.is_decimal() && new.is_decimal();
         // Most other readers have no decimals of more than 38 digits.

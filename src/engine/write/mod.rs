@@ -524,9 +524,6 @@ impl Target {
     /// Adapts the write to what its query reads. Another commit is a conflict only if that
     /// includes the target.
     fn record_inputs(&mut self, read_set: &ReadSet) {
-        let inputs = read_set.datasets();
-        let types = inputs.iter().flat_map(|input| append_check::nanosecond_types(&input.dataset));
-        self.file.nanosecond_types = types.collect();
         if self.if_exists() == IfExists::Append && read_set.includes(&self.path, &self.storage) {
             self.depend_on_columns();
         } else if let Some(directory) = &mut self.directory {

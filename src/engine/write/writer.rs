@@ -80,7 +80,6 @@ impl Target {
         // It needs the listing of the target, which `record_inputs` may discard.
         let null_word_keys = find_null_word_keys(planner, &self).await;
         self.record_inputs(&read_set);
-        self.file.nanosecond_columns.clone_from(&executor.nanosecond_columns);
         check_path_keys(planner, &self).await?;
         self.guard = plan_type_guard(planner, &self, &schema, &read_set).await;
         #[cfg(feature = "cluster")]

@@ -289,8 +289,8 @@ enum Values {
     Decimal(Decimal128Builder, u8, i8),
     Date(Date32Builder),
     Timestamp(Int64Builder, TimeUnit),
-    /// Nanoseconds of a time of day.
-    Time(Int64Builder),
+    /// Times of day, and the nanoseconds of their unit.
+    Time(Int64Builder, i64),
     Text(ViewBuilder),
     /// Any other type: text that Arrow's own cast accepts.
     Cast(ViewBuilder),
@@ -315,7 +315,8 @@ impl ColumnBuilder {
             }
             DataType::Date32 => Values::Date(Date32Builder::new()),
             DataType::Timestamp(unit, _) => Values::Timestamp(Int64Builder::new(), *unit),
-            DataType::Time64(TimeUnit::Nanosecond) => Values::Time(Int64Builder::new()),
+            DataType::Time64(TimeUnit::Nanosecond) => Values::Time(Int64Builder::new(), 1),
+            DataType::Time64(_) => Values::Time(Int64Builder::new(), 1_000),
             DataType::Utf8View | DataType::Utf8 | DataType::LargeUtf8 => {
                 Values::Text(ViewBuilder::new())
             }
@@ -373,7 +374,7 @@ impl ColumnBuilder {
     pub fn push_null(&mut self) {
         match &mut self.values {
             Values::Boolean(builder) => builder.append_null(),
-            Values::Integer(builder) | Values::Timestamp(builder, _) | Values::Time(builder) => {
+            Values::Integer(builder) | Values::Timestamp(builder, _) | Values::Time(builder, _) => {
                 builder.append_null();
             }
             Values::Double(builder) => builder.append_null(),
@@ -633,9 +634,9 @@ impl ColumnBuilder {
                     None => return false,
                 }
             }
-            Values::Time(builder) => match parse::parse_time(trim_spaces(text)) {
-                Some(nanos) => builder.append_value(nanos),
-                None => return false,
+            Values::Time(builder, tick) => match parse::parse_time(trim_spaces(text)) {
+                Some(nanos) if nanos % *tick == 0 => builder.append_value(nanos / *tick),
+                _ => return false,
             },
             Values::Cast(builder) => {
                 let Ok(text) = std::str::from_utf8(text) else { return false };
@@ -672,7 +673,7 @@ impl ColumnBuilder {
                 Arc::new(builder.finish().with_precision_and_scale(*precision, *scale)?)
             }
             Values::Date(builder) => Arc::new(take_builder(builder).finish()),
-            Values::Timestamp(builder, _) | Values::Time(builder) => {
+            Values::Timestamp(builder, _) | Values::Time(builder, _) => {
                 let ticks = builder.finish();
                 return Ok(datafusion::arrow::array::make_array(
                     ticks.to_data().into_builder().data_type(wanted.clone()).build()?,

@@ -65,7 +65,10 @@ pub fn common_type(left: &DataType, right: &DataType, context: Context) -> Optio
         }
         TypeClass::Blob => DataType::BinaryView,
         TypeClass::Date => DataType::Date64,
-        TypeClass::Time => DataType::Time64(TimeUnit::Nanosecond),
+        TypeClass::Time if [left, right].contains(&&DataType::Time64(TimeUnit::Nanosecond)) => {
+            DataType::Time64(TimeUnit::Nanosecond)
+        }
+        TypeClass::Time => DataType::Time64(TimeUnit::Microsecond),
         TypeClass::Interval => DataType::Interval(IntervalUnit::MonthDayNano),
         TypeClass::Timestamp | TypeClass::TimestampTz => match (left, right) {
             (DataType::Timestamp(unit, zone), DataType::Timestamp(other, _)) => {
@@ -134,7 +137,7 @@ fn common_type_with_string(other: &DataType, context: Context) -> DataType {
         (DataType::Timestamp(unit, zone), _) => {
             DataType::Timestamp(unit.max(TimeUnit::Microsecond), zone)
         }
-        (DataType::Time32(_), _) => DataType::Time64(TimeUnit::Nanosecond),
+        (DataType::Time32(_), _) => DataType::Time64(TimeUnit::Microsecond),
         (DataType::Interval(_) | DataType::Duration(_), _) => {
             DataType::Interval(IntervalUnit::MonthDayNano)
         }

@@ -35,9 +35,9 @@ pub(super) fn check_time_parts(strings: &StringViewArray, target: &DataType) -> 
             DataType::Timestamp(_, None) if is_set(zone) || zone.contains('/') => {
                 Some(("time zone", "TIMESTAMPTZ"))
             }
-            DataType::Timestamp(TimeUnit::Microsecond, zone) if nanos.is_some_and(is_set) => {
-                Some(("nanoseconds", if zone.is_some() { "TIMESTAMPTZ" } else { "TIMESTAMP_NS" }))
-            }
+            DataType::Timestamp(TimeUnit::Microsecond, zone) if nanos.is_some_and(is_set) => Some(
+                ("nanoseconds", if zone.is_some() { "TIMESTAMPTZ(9)" } else { "TIMESTAMP_NS" }),
+            ),
             _ => None,
         }
     };

@@ -1,8 +1,7 @@
-//! The range check of casts to TIMESTAMPTZ, whose nanoseconds cover only the years 1677 to 2262.
+//! The range check of casts to TIMESTAMPTZ(9), whose nanoseconds cover only the years 1677 to 2262.
 //!
 //! Other databases accept `9999-12-31`, so a query that turns invalid values into NULL does not
-//! mean to lose it. Such a value is an error even in TRY_CAST and TRY, for which the statement
-//! starts again with microseconds.
+//! mean to lose it. Such a value is an error even in TRY_CAST and TRY.
 
 use std::sync::Arc;
 
@@ -10,7 +9,7 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use datafusion::arrow::compute::{filter, is_null};
 use datafusion::arrow::datatypes::{DataType, TimeUnit, TimestampMicrosecondType};
 use datafusion::common::Result;
-use swath_common::error::{Detail, Error};
+use swath_common::error::Error;
 
 use super::from_string::Caster;
 use super::nested_to_string;
@@ -30,7 +29,7 @@ pub(super) fn check_cast(
     let Some(far) = far else { return result };
     let error = Error::far_timestamp(&far)
         .hint("cast to TIMESTAMPTZ(6), which has microseconds and reaches the year 9999");
-    Err(if result.is_ok() { error.with_detail(Detail::FarTryCast) } else { error }.into())
+    Err(error.into())
 }
 
 /// The first value that is a valid timestamp outside the range of nanoseconds, in quotes.

@@ -64,7 +64,7 @@ impl ScalarUDFImpl for DateBin {
 
     fn return_type(&self, arguments: &[DataType]) -> Result<DataType> {
         match arguments[1] {
-            DataType::Null => Ok(DataType::Timestamp(TimeUnit::Nanosecond, None)),
+            DataType::Null => Ok(super::TIMESTAMP),
             _ => self.inner.return_type(arguments),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::Time64NanosecondArray;
+use datafusion::arrow::array::Time64MicrosecondArray;
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::Result;
 use datafusion::common::cast::{as_float64_array, as_int32_array};
@@ -14,7 +14,7 @@ use datafusion::logical_expr::{
 };
 use swath_common::error::{Error, ErrorCode};
 
-use crate::operators::NANOS_PER_DAY;
+use super::MICROS_PER_DAY;
 
 /// `make_time`, under the name of the one it replaces.
 pub(crate) fn make_time() -> ScalarUDF {
@@ -47,7 +47,7 @@ impl ScalarUDFImpl for MakeTime {
 
     fn return_type(&self, types: &[DataType]) -> Result<DataType> {
         match types {
-            [_, _, DataType::Float64] => Ok(DataType::Time64(TimeUnit::Nanosecond)),
+            [_, _, DataType::Float64] => Ok(DataType::Time64(TimeUnit::Microsecond)),
             _ => self.inner.return_type(types),
         }
     }
@@ -60,19 +60,19 @@ impl ScalarUDFImpl for MakeTime {
         let (hours, minutes) = (as_int32_array(&arrays[0])?, as_int32_array(&arrays[1])?);
         let rows = hours.iter().zip(minutes.iter()).zip(as_float64_array(&arrays[2])?.iter());
         let times = rows.map(|row| match row {
-            ((Some(hour), Some(minute)), Some(second)) => to_nanos(hour, minute, second).map(Some),
+            ((Some(hour), Some(minute)), Some(second)) => to_micros(hour, minute, second).map(Some),
             _ => Ok(None),
         });
-        Ok(ColumnarValue::Array(Arc::new(times.collect::<Result<Time64NanosecondArray>>()?)))
+        Ok(ColumnarValue::Array(Arc::new(times.collect::<Result<Time64MicrosecondArray>>()?)))
     }
 }
 
-/// The time since midnight, to the nearest nanosecond of the same day.
-fn to_nanos(hour: i32, minute: i32, second: f64) -> Result<i64> {
+/// The time since midnight, to the nearest microsecond of the same day.
+fn to_micros(hour: i32, minute: i32, second: f64) -> Result<i64> {
     if !((0..24).contains(&hour) && (0..60).contains(&minute) && (0.0..60.0).contains(&second)) {
         let error = Error::data(format!("time {hour}:{minute}:{second} is out of range"));
         return Err(error.with_code(ErrorCode::DatetimeOverflow).into());
     }
-    let nanos = i64::from(hour * 60 + minute) * 60_000_000_000 + (second * 1e9).round() as i64;
-    Ok(nanos.min(NANOS_PER_DAY - 1))
+    let micros = i64::from(hour * 60 + minute) * 60_000_000 + (second * 1e6).round() as i64;
+    Ok(micros.min(MICROS_PER_DAY - 1))
 }

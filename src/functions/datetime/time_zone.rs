@@ -21,7 +21,7 @@ use swath_common::time_zone::{self, local_to_utc, utc_to_local};
 use swath_common::zone::{Zone, canonical_name};
 use swath_common::zone_offsets::ZoneOffsets;
 
-use super::units::is_coarse;
+use super::units::has_nanos;
 use crate::cast::timestamp_range::find_far_timestamp;
 use crate::errors::{quote_value, wrong_argument_type};
 
@@ -148,7 +148,7 @@ pub(crate) fn start_of_day(day: i64, data_type: &DataType) -> Option<ScalarValue
 
 fn out_of_range(what: &str) -> Error {
     Error::far_timestamp(what)
-        .hint("instead of AT TIME ZONE, use SET TimeZone and cast to TIMESTAMPTZ(6) or TIMESTAMP")
+        .hint("first cast the value to TIMESTAMPTZ(6) or TIMESTAMP, which have microseconds")
 }
 
 pub(super) fn parse_zone(name: &str) -> Result<Zone, Error> {
@@ -160,7 +160,7 @@ pub(super) fn parse_zone(name: &str) -> Result<Zone, Error> {
 }
 
 fn result_unit(given: &DataType) -> TimeUnit {
-    if is_coarse(given) { TimeUnit::Microsecond } else { TimeUnit::Nanosecond }
+    if has_nanos(given) { TimeUnit::Nanosecond } else { TimeUnit::Microsecond }
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
-//! Corrections to `to_timestamp(seconds)`. DataFusion 55 returns the year 2262 for every DOUBLE
-//! that is too large and 1970 for NaN, and counts integer seconds from 1970 in local time.
+//! Corrections to `to_timestamp(seconds)`, which has microseconds here. DataFusion 55 returns the
+//! year 2262 for every DOUBLE that is too large and 1970 for NaN, and counts integer seconds from
+//! 1970 in local time.
 //!
 //! In this function and its variants for other units, a valid timestamp that the unit cannot
 //! hold is an error that TRY does not turn into NULL, daylight saving time continues after
@@ -16,13 +17,13 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::compute::kernels::cmp::eq;
 use datafusion::arrow::compute::kernels::zip::zip;
-use datafusion::arrow::datatypes::{DataType, Float64Type, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Decimal128Type, Float64Type, Int64Type, TimeUnit};
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::{Result, ScalarValue, internal_err};
+use datafusion::common::{Result, internal_err};
 use datafusion::execution::FunctionRegistry;
 use datafusion::functions::datetime::to_timestamp_nanos;
 use datafusion::logical_expr::{
-    ColumnarValue, Documentation, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
 use datafusion::prelude::SessionContext;
 use swath_common::error::{Detail, Error, ErrorCode};
@@ -30,6 +31,7 @@ use swath_common::time_zone::UTC;
 use swath_common::zone::{TABLES_END, has_time_outside};
 
 use super::normalize::{normalize_instants, with_late_offsets};
+use super::units::{has_nanos, in_micros};
 use crate::cast::from_string::cast_array;
 use crate::cast::timestamp_range::find_far_timestamp;
 use crate::errors::quote_value;
@@ -58,25 +60,34 @@ impl ScalarUDFImpl for ToTimestamp {
     as_inner! {
         fn name(&self) -> &str;
         fn signature(&self) -> &Signature;
-        fn return_type(&self, types: &[DataType]) -> Result<DataType>;
         fn documentation(&self) -> Option<&Documentation>;
+    }
+
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        let returned = self.inner.return_type(types)?;
+        let is_coarse = |seconds: &DataType| match seconds {
+            DataType::Decimal128(_, scale) => *scale <= 6,
+            other => other.is_numeric(),
+        };
+        let has_micros = self.name() == "to_timestamp" && types.first().is_some_and(is_coarse);
+        Ok(if has_micros { in_micros(&returned) } else { returned })
     }
 
     fn with_updated_config(&self, config: &ConfigOptions) -> Option<ScalarUDF> {
         self.inner.inner().with_updated_config(config).map(|inner| ToTimestamp { inner }.into())
     }
 
-    fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let Some(count) = args.args.first_mut().filter(|given| given.data_type().is_numeric())
-        else {
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let Some(count) = args.args.first().filter(|given| given.data_type().is_numeric()) else {
             check_partial_times(&args.args)?;
             return self.convert_times(args);
         };
         if self.name() == "to_timestamp" {
-            check_range(count)?;
-            if count.data_type().is_integer() {
-                let instant = DataType::Timestamp(TimeUnit::Second, Some("+00:00".into()));
-                *count = count.cast_to(&DataType::Int64, None)?.cast_to(&instant, None)?;
+            let is_fine = has_nanos(args.return_type());
+            check_range(count, is_fine)?;
+            if !is_fine {
+                let micros = to_micros(&count.to_array(args.number_rows)?)?;
+                return Ok(ColumnarValue::Array(cast(&micros, args.return_type())?));
             }
         }
         self.inner.invoke_with_args(args)
@@ -125,7 +136,7 @@ impl ToTimestamp {
         self.convert_through_utc(args.clone()).map_err(|error| {
             match [given, args].iter().find_map(|it| find_far_value(&it.args).ok().flatten()) {
                 Some(far) => Error::far_timestamp(&far)
-                    .hint("for other years, cast to TIMESTAMPTZ(6) or use strptime")
+                    .hint("for other years, cast to TIMESTAMPTZ or use strptime")
                     .into(),
                 None => error,
             }
@@ -202,18 +213,16 @@ fn parse_far(args: &ScalarFunctionArgs, unit: TimeUnit) -> Option<Result<ArrayRe
     Some(times.and_then(|times| Ok(cast(&cast(&times, &DataType::Int64)?, args.return_type())?)))
 }
 
-/// Whether a literal string and its formats give a time outside the range of nanoseconds.
-pub(super) fn is_far_in_format(args: &[Expr]) -> bool {
-    let literals = args.iter().map(|arg| arg.as_literal().cloned().map(ColumnarValue::Scalar));
-    let literals: Option<Vec<ColumnarValue>> = literals.collect();
-    literals.is_some_and(|literals| matches!(find_far_value(&literals), Ok(Some(_))))
-}
-
-/// Whole seconds as microseconds, if they are in the years 1 to 9999 but too many for nanoseconds.
-pub(super) fn far_epoch_micros(seconds: &ScalarValue) -> Option<i64> {
-    let ScalarValue::Int64(Some(seconds)) = *seconds else { return None };
-    let double = seconds as f64;
-    (CALENDAR_SECONDS.contains(&double) && double.abs() > SECONDS_MAX).then(|| seconds * 1_000_000)
+/// Seconds that are in range as a count of microseconds, to the nearest one.
+fn to_micros(seconds: &ArrayRef) -> Result<ArrayRef> {
+    let micros = if seconds.data_type().is_floating() {
+        let seconds = cast(seconds, &DataType::Float64)?;
+        seconds.as_primitive::<Float64Type>().unary::<_, Int64Type>(|it| (it * 1e6).round() as i64)
+    } else {
+        let seconds = cast(seconds, &DataType::Decimal128(38, 6))?;
+        seconds.as_primitive::<Decimal128Type>().unary(|digits| digits as i64)
+    };
+    Ok(Arc::new(micros))
 }
 
 fn session_zone(config: &ConfigOptions) -> &str {
@@ -319,19 +328,18 @@ fn has_partial_time(format: &str) -> bool {
     !is_complete && (has_half_day || [Hour, Hour12, Minute, Second].into_iter().any(has))
 }
 
-fn check_range(seconds: &ColumnarValue) -> Result<()> {
+fn check_range(seconds: &ColumnarValue, has_nanos: bool) -> Result<()> {
+    let range = if has_nanos { -SECONDS_MAX..SECONDS_MAX } else { CALENDAR_SECONDS };
     let seconds = seconds.cast_to(&DataType::Float64, None)?.into_array(1)?;
     let mut values = seconds.as_primitive::<Float64Type>().iter().flatten();
-    let Some(far) = values.find(|value| !(-SECONDS_MAX..=SECONDS_MAX).contains(value)) else {
-        return Ok(());
-    };
-    let message =
-        format!("epoch value {far:?} is out of range for to_timestamp (years 1678 to 2262)");
+    let Some(far) = values.find(|value| !range.contains(value)) else { return Ok(()) };
+    let years = if has_nanos { "1678 to 2262" } else { "1 to 9999" };
+    let message = format!("epoch value {far:?} is out of range for to_timestamp (years {years})");
     let mut error = Error::data(message).with_code(ErrorCode::DatetimeOverflow);
     if CALENDAR_SECONDS.contains(&far) {
         error = error
             .with_detail(Detail::FarTimestamp)
-            .hint("for other years: to_timestamp_micros(x * 1000000)");
+            .hint("for other years, give at most six decimals: to_timestamp(x::DECIMAL(18,6))");
     }
     Err(error.hint("if the value is in milliseconds: to_timestamp_millis(x)").into())
 }

@@ -1,9 +1,7 @@
-//! The unit of a timestamp result. Nanoseconds cover only the years 1677 to 2262, and periods of
-//! validity commonly end with `9999-12-31`.
+//! The unit of a time or timestamp result: microseconds, unless an operand has nanoseconds.
 //!
-//! A TIMESTAMPTZ has either unit, so it gets microseconds if a value may lie outside those years
-//! and none can have nanoseconds. A TIMESTAMP_NS is a type of its own, which only a constant outside
-//! them turns into a TIMESTAMP.
+//! Nanoseconds cover only the years 1677 to 2262, and periods of validity commonly end with
+//! `9999-12-31`. So where the two units meet, constants decide which of them holds all values.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -11,17 +9,16 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::TimeUnit::{Microsecond, Nanosecond};
 use datafusion::arrow::datatypes::{DataType, Field, IntervalUnit, TimeUnit};
 use datafusion::common::{DFSchema, ScalarValue};
-use datafusion::logical_expr::{Cast, Expr, ExprSchemable, Operator, lit};
+use datafusion::logical_expr::{Cast, Expr, ExprSchemable, Operator, cast};
 use swath_common::nested_types::map_scalar_types;
 
-use super::to_timestamp::{far_epoch_micros, is_far_in_format};
 use super::{TIMESTAMP, ZONED_BUCKET};
 use crate::cast::from_string::cast_constant;
 use crate::cast::implicit;
 use crate::cast::table::decoded;
 
 const TIMESTAMP_NS: DataType = DataType::Timestamp(Nanosecond, None);
-/// The name of the target field in the cast of a TIMESTAMP literal that has nanoseconds.
+/// The name of the target field in the cast of a timestamp constant that has nanoseconds.
 const FINE_LITERAL: &str = "literal";
 
 /// What is known about points in time before they are computed.
@@ -103,7 +100,7 @@ pub fn is_far(text: &str) -> bool {
 }
 
 /// The type with microseconds instead of nanoseconds in its timestamps.
-pub(crate) fn in_micros(data_type: &DataType) -> DataType {
+pub fn in_micros(data_type: &DataType) -> DataType {
     map_scalar_types(data_type, &|scalar| match scalar {
         DataType::Timestamp(Nanosecond, zone) => DataType::Timestamp(Microsecond, zone.clone()),
         other => other.clone(),
@@ -133,44 +130,46 @@ pub fn is_coarse(data_type: &DataType) -> bool {
     }
 }
 
-/// The cast of a constant that the usual unit of `target` does not hold: to a TIMESTAMPTZ outside
-/// the range of nanoseconds, or of a literal `TIMESTAMP '...'` with more than six digits.
-pub fn cast_unusual_constant(
-    value: &Expr,
-    target: &DataType,
-    is_timestamp_literal: bool,
-) -> Option<Expr> {
+/// Whether a string has a fraction of more than six digits, apart from trailing zeros.
+fn has_fine_digits(value: &Expr) -> bool {
+    let text = value.as_literal().and_then(|text| text.try_as_str()?);
+    text.and_then(|text| text.split_once('.')).is_some_and(|(_, fraction)| {
+        fraction.bytes().take_while(u8::is_ascii_digit).take(9).skip(6).any(|digit| digit != b'0')
+    })
+}
+
+/// The cast of a string constant to a time or a timestamp, if it has nanoseconds to keep.
+pub fn cast_fine_constant(value: &Expr, target: &DataType) -> Option<Expr> {
     let field = match target {
-        DataType::Timestamp(Nanosecond, Some(_)) => {
-            let literal = if let Expr::Cast(typed) = value { &*typed.expr } else { value };
-            let is_far = literal_extent(literal.as_literal()?) == Extent::Far;
-            is_far.then(|| Field::new("", in_micros(target), true))?
+        _ if !has_fine_digits(value) => return None,
+        DataType::Timestamp(_, zone) if extent_of(value) == Extent::Fine => {
+            Field::new(FINE_LITERAL, DataType::Timestamp(Nanosecond, zone.clone()), true)
         }
-        DataType::Timestamp(Microsecond, None) if is_timestamp_literal => {
-            let text = value.as_literal().filter(|text| text.data_type().is_string())?;
-            let is_fine = literal_extent(text) == Extent::Fine;
-            is_fine.then(|| Field::new(FINE_LITERAL, TIMESTAMP_NS, true))?
-        }
+        DataType::Time64(_) => Field::new("", DataType::Time64(Nanosecond), true),
         _ => return None,
     };
     Some(Expr::Cast(Cast::new_from_field(Box::new(value.clone()), Arc::new(field))))
 }
 
-/// Whether a value is written as a TIMESTAMP literal, and has nanoseconds.
-pub fn is_fine_literal(value: &Expr) -> bool {
-    matches!(value, Expr::Cast(cast) if cast.field.name() == FINE_LITERAL)
+/// The type with nanoseconds in its times of day and its instants, if a value of type `given` has
+/// any.
+pub fn keep_nanos(given: &DataType, target: DataType) -> DataType {
+    let is_fine = |scalar: &DataType| {
+        matches!(scalar, DataType::Timestamp(Nanosecond, _) | DataType::Time64(Nanosecond))
+    };
+    if !has_scalar(given, is_fine) {
+        return target;
+    }
+    map_scalar_types(&target, &|scalar| match scalar {
+        DataType::Timestamp(_, Some(zone)) => DataType::Timestamp(Nanosecond, Some(zone.clone())),
+        DataType::Time64(_) => DataType::Time64(Nanosecond),
+        other => other.clone(),
+    })
 }
 
-/// Whether a value is computed from the start time of the statement, which both units hold.
-pub fn is_current_time(value: &Expr) -> bool {
-    match value {
-        Expr::ScalarFunction(call) if call.name() == "date_trunc" => {
-            call.args.last().is_some_and(is_current_time)
-        }
-        Expr::ScalarFunction(call) => call.name() == "now",
-        Expr::BinaryExpr(sum) => is_current_time(&sum.left) && extent_of(value) == Extent::Near,
-        _ => false,
-    }
+/// Whether a value is a timestamp constant that has nanoseconds.
+pub fn is_fine_literal(value: &Expr) -> bool {
+    matches!(value, Expr::Cast(cast) if cast.field.name() == FINE_LITERAL)
 }
 
 /// The common type of `values` in the unit that holds them. `common` has the finest of their units.
@@ -183,11 +182,11 @@ pub fn choose_unit<'e>(
         return common;
     }
     let (mut fine, mut first, mut others) = (Extent::Near, Extent::Near, Extent::Near);
-    let (mut has_timestamp_ns, mut has_coarse, mut are_literals) = (false, false, true);
+    let mut has_coarse = false;
+    let mut are_literals = true;
     for (position, (value, data_type)) in values.enumerate() {
         if has_nanos(data_type) {
             fine = fine.max(extent_of(value));
-            has_timestamp_ns |= has_scalar(data_type, |scalar| *scalar == TIMESTAMP_NS);
             are_literals &= is_fine_literal(value);
             continue;
         }
@@ -210,7 +209,6 @@ pub fn choose_unit<'e>(
         // Clamping would make two far values equal.
         true if first.min(others) >= Extent::Unknown => true,
         true => coarse >= Extent::Unknown && fine == Extent::Near,
-        false if coarse == Extent::Unknown => !has_timestamp_ns && fine == Extent::Near,
         false => coarse == Extent::Far,
     };
     if needs_micros { in_micros(&common) } else { common }
@@ -226,23 +224,18 @@ pub fn cast_time_arguments(
 ) -> Option<&'static str> {
     let times = TimeArguments { schema };
     match (function, args) {
-        ("at_time_zone", [time, _]) => {
-            let unit = times.result_unit(time, times.zone_of(time).is_none());
-            if unit == Microsecond || is_coarse(&times.type_of(time)) {
-                times.cast_to_unit(time, unit);
-            }
-        }
+        ("at_time_zone", [time, _]) => times.cast_to_unit(time, times.result_unit(time)),
         (ZONED_BUCKET, [_, time, ..]) => {
-            let unit = times.result_unit(time, true);
-            times.cast(time, DataType::Timestamp(unit, Some(zone.into())));
+            times.cast(time, DataType::Timestamp(times.result_unit(time), Some(zone.into())));
         }
         ("date_bin", [width, time, origin @ ..]) => {
             times.cast_binned(width, time, origin.first_mut());
         }
-        ("range" | "generate_series", [start, stop, _])
+        ("range" | "generate_series", [start, stop, step])
             if matches!(times.type_of(start), DataType::Timestamp(..)) =>
         {
-            let unit = times.result_unit(start, false).min(times.result_unit(stop, false));
+            let unit =
+                times.result_unit(start).max(times.result_unit(stop)).max(unit_of_span(step));
             times.cast_to_unit(start, unit);
             times.cast_to_unit(stop, unit);
         }
@@ -252,20 +245,23 @@ pub fn cast_time_arguments(
                 times.cast(text, TIMESTAMP);
             }
         }
-        ("to_timestamp", [time]) => {
-            if let Some(micros) = time.as_literal().and_then(far_epoch_micros) {
-                *time = lit(micros);
-            } else if times.type_of(time) == DataType::Date32
-                || times.result_unit(time, true) == Nanosecond
-            {
-                return None;
+        ("to_timestamp", [time, ..])
+            if is_coarse(&times.type_of(time))
+                || decoded(&times.type_of(time)).is_string() && !has_fine_digits(time) =>
+        {
+            if matches!(times.type_of(time), DataType::Date32 | DataType::Date64) {
+                times.cast(time, TIMESTAMP);
             }
             return Some("to_timestamp_micros");
         }
-        ("to_timestamp", args) => return is_far_in_format(args).then_some("to_timestamp_micros"),
         _ => {}
     }
     None
+}
+
+/// The unit that holds the multiples of an interval, as far as that is known before it is computed.
+fn unit_of_span(span: &Expr) -> TimeUnit {
+    if extent_of(span) == Extent::Fine { Nanosecond } else { Microsecond }
 }
 
 struct TimeArguments<'a> {
@@ -283,13 +279,10 @@ impl TimeArguments<'_> {
         zone
     }
 
-    fn result_unit(&self, time: &Expr, is_instant: bool) -> TimeUnit {
+    fn result_unit(&self, time: &Expr) -> TimeUnit {
         let given = self.type_of(time);
-        match extent_of(time) {
-            Extent::Far if is_coarse(&given) || given.is_string() => Microsecond,
-            Extent::Unknown if is_coarse(&given) && is_instant => Microsecond,
-            _ => Nanosecond,
-        }
+        let is_fine = has_nanos(&given) || given.is_string() && extent_of(time) == Extent::Fine;
+        if is_fine { Nanosecond } else { Microsecond }
     }
 
     fn cast(&self, value: &mut Expr, target: DataType) {
@@ -308,25 +301,25 @@ impl TimeArguments<'_> {
     }
 
     fn cast_binned(&self, width: &mut Expr, time: &mut Expr, origin: Option<&mut Expr>) {
-        let (given, is_instant) = (self.type_of(time), self.zone_of(time).is_some());
-        let (origin_type, origin_extent) = match origin.as_deref() {
-            Some(origin) => (self.type_of(origin), extent_of(origin)),
-            None => (TIMESTAMP_NS, Extent::Near),
-        };
+        let given = self.type_of(time);
         let is_timestamp = matches!(given, DataType::Timestamp(..));
-        let is_fine = has_nanos(&origin_type) && origin_extent != Extent::Near;
-        let unit = self.result_unit(time, is_instant && !is_fine);
-        let is_far = unit == Microsecond || origin_extent == Extent::Far;
-        if is_far && !self.type_of(width).is_numeric() {
+        if !is_timestamp && !is_coarse(&given) && !given.is_string() {
+            return;
+        }
+        if !self.type_of(width).is_numeric() {
             self.cast(width, DataType::Interval(IntervalUnit::MonthDayNano));
         }
-        // Without an origin, or with one in nanoseconds, a local time keeps its unit.
-        if is_far || is_timestamp && (is_instant || origin_type != TIMESTAMP_NS) {
-            self.cast_to_unit(time, unit);
+        let mut unit = self.result_unit(time).max(unit_of_span(width));
+        match origin {
+            Some(origin) => {
+                unit = unit.max(self.result_unit(origin));
+                self.cast_to_unit(origin, self.result_unit(origin));
+            }
+            // Without an origin, a local time keeps its unit.
+            None if is_timestamp && self.zone_of(time).is_none() => return,
+            None => {}
         }
-        if let Some(origin) = origin.filter(|_| is_far && !has_nanos(&origin_type)) {
-            self.cast_to_unit(origin, Microsecond);
-        }
+        self.cast_to_unit(time, unit);
     }
 }
 
@@ -334,9 +327,18 @@ impl TimeArguments<'_> {
 pub fn cast_to_instant(time: &mut Expr, schema: &DFSchema, zone: &str) {
     let times = TimeArguments { schema };
     let given = times.type_of(time);
-    let is_fine = has_nanos(&given) || given.is_string() && extent_of(time) == Extent::Fine;
-    if times.zone_of(time).is_none() && (is_fine || is_coarse(&given) || given.is_string()) {
-        let unit = if is_fine { Nanosecond } else { Microsecond };
-        times.cast(time, DataType::Timestamp(unit, Some(zone.into())));
+    let is_time = has_nanos(&given) || is_coarse(&given) || given.is_string();
+    if times.zone_of(time).is_none() && is_time {
+        times.cast(time, DataType::Timestamp(times.result_unit(time), Some(zone.into())));
     }
+}
+
+/// The result of `now()` or `current_time()` in microseconds. DataFusion has it in nanoseconds.
+pub fn coarsen_start_time(call: Expr, schema: &DFSchema) -> Expr {
+    let target = match call.get_type(schema) {
+        Ok(DataType::Time64(_)) => DataType::Time64(Microsecond),
+        Ok(other) => in_micros(&other),
+        Err(_) => return call,
+    };
+    cast(call, target)
 }

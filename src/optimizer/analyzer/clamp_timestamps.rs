@@ -1,5 +1,5 @@
 //! Timestamp clamping in comparisons, for casts of values outside the nanosecond range:
-//! `valid_to::TIMESTAMPTZ > now()` where the DATE is 9999-12-31.
+//! `valid_to > seen_at`, where the DATE is 9999-12-31 and the timestamp has nanoseconds.
 //!
 //! Nanoseconds since 1970 end in 2262. Compared with a timestamp, every value beyond that range
 //! behaves like the last one in it.
@@ -9,7 +9,6 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::expr::Cast;
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, cast, lit};
-use swath_common::traverse::Traverse;
 use swath_functions::datetime;
 use swath_functions::datetime::units::is_coarse;
 
@@ -36,8 +35,6 @@ fn clamp_comparison(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Exp
             // Where possible, a DATE is compared with a literal without clamping.
             if compare_with_literal(left, right, schema)
                 || compare_with_literal(right, left, schema)
-                || compare_with_now(left, right, schema)
-                || compare_with_now(right, left, schema)
             {
                 return Ok(Transformed::yes(expr));
             }
@@ -98,29 +95,6 @@ fn compare_with_literal(side: &mut Expr, other: &mut Expr, schema: &DFSchema) ->
     }
     *side = cast(inner.clone(), micros_type);
     *other = lit(micros);
-    true
-}
-
-/// Compares with `now() - INTERVAL '1 day'` in microseconds, so that the column needs no clamping
-/// and file statistics can prune by it. The nanoseconds of `now()` are not significant.
-fn compare_with_now(side: &mut Expr, other: &mut Expr, schema: &DFSchema) -> bool {
-    let Some((inner, target)) = as_nanosecond_cast(side) else { return false };
-    let Some(micros_type) = with_unit(target, TimeUnit::Microsecond) else { return false };
-    let is_now = |expr: &Expr| {
-        let is_call = |part: &Expr| {
-            Ok(matches!(part, Expr::ScalarFunction(call) if call.func.name() == "now"))
-        };
-        expr.column_refs().is_empty() && expr.exists(is_call).unwrap_or(false)
-    };
-    let is_column = inner.get_type(schema).is_ok_and(|data_type| is_coarse(&data_type));
-    if !is_column || !is_now(other) {
-        return false;
-    }
-    *side = match inner.get_type(schema) {
-        Ok(data_type) if data_type == micros_type => inner.clone(),
-        _ => cast(inner.clone(), micros_type.clone()),
-    };
-    *other = cast(other.clone(), micros_type);
     true
 }
 

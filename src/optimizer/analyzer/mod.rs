@@ -6,7 +6,6 @@
 //! | `checked_arithmetic` | Integer overflow is an error |
 //! | `checked_casts` | Overflow of decimal sums and of casts to REAL and TIME is an error |
 //! | `clamp_timestamps` | Values outside the nanosecond range can be compared |
-//! | `coarse_timestamps` | Intermediate timestamps reach the year 9999 |
 //! | `comparison_keys` | Values are equal and ordered in the same way wherever they are compared |
 //! | `decorrelate` | Correlated subqueries become joins; IN and EXISTS work anywhere |
 //! | `interval_extract` | Fields of intervals and timestamp differences are those of SQL |
@@ -21,7 +20,6 @@ pub(crate) mod bounded_calls;
 pub(crate) mod checked_arithmetic;
 pub(crate) mod checked_casts;
 pub(crate) mod clamp_timestamps;
-pub(crate) mod coarse_timestamps;
 pub(crate) mod comparison_keys;
 pub(crate) mod decorrelate;
 pub(crate) mod interval_extract;

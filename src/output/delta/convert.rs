@@ -178,7 +178,6 @@ impl Column<'_> {
         ));
         Err(match (array.data_type(), wanted) {
             (DataType::Timestamp(..), DataType::Timestamp(..)) => error
-                .with_detail(Detail::TooFineForDelta)
                 .hint("Delta stores microseconds; to drop the rest: date_trunc('microsecond', x)"),
             _ => error.with_detail(wider()).hint(format!("to round it, add a cast: x::{sql_type}")),
         })

@@ -17,7 +17,6 @@ mod parquet_dictionary;
 mod parquet_int96;
 mod parquet_intervals;
 pub(super) mod parquet_logical;
-pub(super) mod parquet_lookahead;
 pub(super) mod parquet_nodes;
 mod parquet_queue;
 pub(super) mod parquet_template;

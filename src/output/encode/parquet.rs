@@ -16,9 +16,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::{
-    DataType, Field, FieldRef, IntervalUnit, Schema, SchemaRef, TimeUnit,
-};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, Schema, SchemaRef};
 use parking_lot::Mutex;
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_writer::{
@@ -40,11 +38,11 @@ use super::parquet_intervals::{self, encode_intervals};
 use super::parquet_logical::LogicalColumns;
 use super::parquet_queue::Encoders;
 use super::parquet_template::{ParquetTemplate, declare_chunk};
-use super::parquet_types::{has_nanoseconds, storable_column, storable_type};
+use super::parquet_types::{storable_column, storable_type};
 use crate::format::RowWriter;
 
 /// Writes rows as one Parquet file.
-pub(super) struct ParquetWriter<W: Write + Send> {
+pub(crate) struct ParquetWriter<W: Write + Send> {
     file: SerializedFileWriter<W>,
     /// The columns as the encoders get them, and their leaves.
     schema: SchemaRef,
@@ -73,7 +71,7 @@ type PageBuffers = Arc<Mutex<Vec<Bytes>>>;
 
 impl<W: Write + Send> ParquetWriter<W> {
     /// Begins a file. Where `schema` has microseconds, the rows may have nanoseconds.
-    pub(super) fn new(
+    pub(crate) fn new(
         out: W,
         schema: &SchemaRef,
         (properties, template): (WriterProperties, Option<&ParquetTemplate>),
@@ -88,7 +86,7 @@ impl<W: Write + Send> ParquetWriter<W> {
         let (rows_max, len_max_bytes) =
             (properties.max_row_group_row_count(), properties.max_row_group_bytes());
         let storable = |field: &FieldRef| {
-            let data_type = storable_type(field.data_type(), TimeUnit::Nanosecond);
+            let data_type = storable_type(field.data_type());
             let is_nullable =
                 field.is_nullable() || template.is_some_and(|it| it.is_optional(field));
             field.as_ref().clone().with_data_type(data_type).with_nullable(is_nullable)
@@ -189,11 +187,7 @@ impl<W: Write + Send> ParquetWriter<W> {
                 group.columns.queue.push(field, parquet_int96::encode_timestamps(array, *unit)?)?;
                 continue;
             }
-            let finest = match has_nanoseconds(field.data_type()) {
-                true => TimeUnit::Nanosecond,
-                false => TimeUnit::Microsecond,
-            };
-            let array = storable_column(array, finest).map_err(ParquetError::from)?;
+            let array = storable_column(array).map_err(ParquetError::from)?;
             group
                 .columns
                 .queue

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::UInt32Array;
 use datafusion::arrow::compute::take;
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema};
 use parquet::arrow::{ArrowSchemaConverter, PARQUET_FIELD_ID_META_KEY};
 use parquet::basic::{LogicalType, Repetition};
 use parquet::errors::{ParquetError, Result};
@@ -160,7 +160,7 @@ impl Column {
 
     fn from_field(mut field: Field, origin: Origin, assignment: Option<usize>) -> Result<Self> {
         let logical = LogicalColumns::take(std::slice::from_mut(&mut field), None);
-        let data_type = storable_type(field.data_type(), TimeUnit::Nanosecond);
+        let data_type = storable_type(field.data_type());
         let field = value_field(&Arc::new(field.with_data_type(data_type)));
         let schema = ArrowSchemaConverter::new().convert(&Schema::new(vec![Arc::clone(&field)]))?;
         let schema = logical.annotate(&schema)?;

@@ -9,7 +9,7 @@ use datafusion::logical_expr::utils::grouping_set_to_exprlist;
 use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan, TableScan};
 use swath_common::traverse::Traverse;
 use swath_functions::cast::implicit;
-use swath_functions::datetime::units::{Extent, extent_of, is_current_time, is_fine_literal};
+use swath_functions::datetime::units::{Extent, extent_of, is_fine_literal};
 use swath_functions::string::number_key;
 
 use super::nesting::{Nesting, Path, path_before_cast};
@@ -133,7 +133,7 @@ impl<'a> Search<'a> {
             Expr::Literal(value, _) if path.is_empty() => {
                 self.found.sources.push(ValueSource::Literal(value));
             }
-            _ if is_fine_literal(expr) || is_current_time(expr) => {
+            _ if is_fine_literal(expr) => {
                 self.found.sources.push(ValueSource::ConstantTime(expr));
             }
             Expr::Cast(cast) if cast.expr.as_literal().is_some() => {

@@ -14,6 +14,7 @@ use datafusion::sql::sqlparser::ast;
 use swath_common::error::{Detail, Error, ErrorCode};
 use swath_functions::bounds::calls::bound_calls;
 use swath_functions::cast::from_string::cast_constant;
+use swath_functions::datetime::units::{Extent, extent_of, has_nanos, in_micros};
 use swath_functions::registry::{Property, has_property};
 
 use super::identifiers::{name_parts, table_reference, written_name};
@@ -256,8 +257,13 @@ impl<'a> Binder<'a> {
         let input = Input::empty();
         let scope = Scope::new(&input, outer);
         self.unify_with_items(&name, &mut values, &scope)?;
+        let is_series = has_property(&name, Property::Series);
+        let is_fine = |value: &Expr| {
+            scope.type_of(value).is_ok_and(|it| has_nanos(&it)) || extent_of(value) == Extent::Fine
+        };
+        let has_micros = is_series && !values.iter().any(is_fine);
         for value in &mut values {
-            if has_property(&name, Property::Series) {
+            if is_series {
                 adapt_series_argument(value, &scope)?;
             }
             let bounded = bound_calls(std::mem::take(value))?.data;
@@ -268,9 +274,16 @@ impl<'a> Binder<'a> {
         // Scans are compared by name, so it must tell calls apart.
         let values: Vec<String> = values.iter().map(ToString::to_string).collect();
         let name = TableReference::bare(format!("{name}({})", values.join(", ")));
-        Ok(Relation::new(
-            LogicalPlanBuilder::scan(name, provider_as_source(provider), None)?.build()?,
-        ))
+        let mut rows = LogicalPlanBuilder::scan(name, provider_as_source(provider), None)?;
+        if has_micros
+            && let (table, field) = rows.schema().qualified_field(0)
+            && has_nanos(field.data_type())
+        {
+            let times = cast(Expr::from((table, field)), in_micros(field.data_type()));
+            let times = times.alias_qualified(table.cloned(), field.name());
+            rows = rows.project([times])?;
+        }
+        Ok(Relation::new(rows.build()?))
     }
 
     pub(super) fn add_ordinality(&self, rows: Relation) -> Result<Relation> {

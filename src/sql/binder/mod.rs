@@ -104,10 +104,6 @@ pub struct Environment<'a> {
     pub schema: &'a str,
     /// Whether each operation is checked, to explain why the statement has failed.
     pub checks_operations: bool,
-    /// Whether a TRY_CAST to TIMESTAMPTZ has met a year that nanoseconds do not reach.
-    pub has_far_timestamps: bool,
-    /// Whether a `TIMESTAMP` literal keeps only microseconds, because its target has no more.
-    pub has_coarse_literals: bool,
 }
 
 /// A query or a command.

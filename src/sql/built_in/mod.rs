@@ -64,7 +64,8 @@ pub(crate) fn blame_alias(call: &Expr, error: Error) -> Error {
     let written = call.name.to_string().to_lowercase();
     let is_about_target =
         aliases::resolve(&written).is_some_and(|target| error.subjects().next() == Some(target));
-    let is_about_call = matches!(error.code(), ErrorCode::UndefinedFunction | ErrorCode::InvalidParameterValue);
+    let is_about_call =
+        matches!(error.code(), ErrorCode::UndefinedFunction | ErrorCode::InvalidParameterValue);
     if !is_about_call || !is_about_target {
         return error;
     }

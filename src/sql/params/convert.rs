@@ -105,7 +105,10 @@ fn json(value: serde_json::Value) -> Param {
 fn time(value: NaiveTime) -> Param {
     let seconds = i64::from(value.num_seconds_from_midnight());
     let nanos = seconds * 1_000_000_000 + i64::from(value.nanosecond());
-    Param::Value(ScalarValue::Time64Nanosecond(Some(nanos)))
+    Param::Value(match nanos % 1000 {
+        0 => ScalarValue::Time64Microsecond(Some(nanos / 1000)),
+        _ => ScalarValue::Time64Nanosecond(Some(nanos)),
+    })
 }
 
 /// A timestamp in microseconds, unless that would lose digits.

@@ -23,7 +23,7 @@ use crate::ast::visit::visit_expressions;
 use crate::parser;
 use crate::statement::Statement;
 
-/// The name of a TIMESTAMPTZ whose argument is its zone; see [`bind_time_zone`].
+/// The name of a TIMESTAMPTZ whose arguments are its zone and its precision; see [`bind_time_zone`].
 const ZONED: &str = "swath_timestamptz";
 
 /// Plans types that DataFusion knows under one name only.
@@ -92,7 +92,9 @@ pub(crate) fn plan_element(sql_type: &SqlType) -> Result<DataType> {
     plan_type(sql_type.clone(), &STATE)
 }
 
-pub fn plan_type(sql_type: SqlType, state: &SessionState) -> Result<DataType> {
+pub fn plan_type(mut sql_type: SqlType, state: &SessionState) -> Result<DataType> {
+    // Only DataFusion knows the zone of the session, and it would choose nanoseconds.
+    set_open_precisions(&mut sql_type, 6);
     let cast = ExprWithAlias { expr: build::cast(build::null(), sql_type), alias: None };
     let schema = DFSchema::empty();
     state.create_logical_expr_from_sql_expr(cast, &schema)?.get_type(&schema)
@@ -131,27 +133,64 @@ pub fn parse_sql_type(
 /// Writes the session time zone into each TIMESTAMPTZ within a struct or a map, where the type
 /// planner has no session to ask.
 pub(crate) fn bind_time_zone(sql_type: &mut SqlType, zone: &str) {
-    fn bind(sql_type: &mut SqlType, zone: &str, is_inside: bool) {
-        use ArrayElemTypeDef::{AngleBracket, SquareBracket};
-        match sql_type {
-            SqlType::Timestamp(_, TimezoneInfo::Tz | TimezoneInfo::WithTimeZone) if is_inside => {
-                *sql_type = SqlType::Custom(build::object_name(ZONED), vec![format!("'{zone}'")]);
-            }
-            SqlType::Array(AngleBracket(item) | SquareBracket(item, _)) => {
-                bind(item, zone, is_inside)
-            }
-            SqlType::Tuple(fields) | SqlType::Struct(fields, _) => {
-                fields.iter_mut().for_each(|field| bind(&mut field.field_type, zone, true));
-            }
-            SqlType::Map(key, value) => {
-                bind(key, zone, true);
-                bind(value, zone, true);
-            }
-            _ => {}
-        }
+    if zone == UTC {
+        return;
     }
-    if zone != UTC {
-        bind(sql_type, zone, false);
+    visit_times(sql_type, false, &|instant, is_inside| {
+        if is_inside && let SqlType::Timestamp(precision, _) = instant {
+            let arguments = [format!("'{zone}'")].into_iter();
+            let arguments = arguments.chain(precision.map(|digits| digits.to_string()));
+            *instant = SqlType::Custom(build::object_name(ZONED), arguments.collect());
+        }
+    });
+}
+
+/// Whether a type is or contains a TIME or a TIMESTAMPTZ without a precision. A cast to it keeps the
+/// nanoseconds that a time or a timestamp has.
+pub fn has_open_precision(sql_type: &SqlType) -> bool {
+    use ArrayElemTypeDef::{AngleBracket, SquareBracket};
+    match sql_type {
+        SqlType::Time(None, _)
+        | SqlType::Timestamp(None, TimezoneInfo::Tz | TimezoneInfo::WithTimeZone) => true,
+        SqlType::Custom(name, arguments) => arguments.len() == 1 && name.to_string() == ZONED,
+        SqlType::Array(AngleBracket(item) | SquareBracket(item, _)) => has_open_precision(item),
+        SqlType::Tuple(fields) | SqlType::Struct(fields, _) => {
+            fields.iter().any(|field| has_open_precision(&field.field_type))
+        }
+        SqlType::Map(key, value) => has_open_precision(key) || has_open_precision(value),
+        _ => false,
+    }
+}
+
+/// Gives this many decimals to each TIME and TIMESTAMPTZ of a type that has no precision.
+pub fn set_open_precisions(sql_type: &mut SqlType, digit_count: u64) {
+    visit_times(sql_type, false, &|time, _| {
+        if let SqlType::Time(precision, _) | SqlType::Timestamp(precision, _) = time {
+            precision.get_or_insert(digit_count);
+        }
+    });
+}
+
+/// Calls `change` with each TIME and TIMESTAMPTZ of a type, and whether it is within a struct or a
+/// map.
+fn visit_times(sql_type: &mut SqlType, is_inside: bool, change: &dyn Fn(&mut SqlType, bool)) {
+    use ArrayElemTypeDef::{AngleBracket, SquareBracket};
+    match sql_type {
+        SqlType::Time(_, TimezoneInfo::None | TimezoneInfo::WithoutTimeZone)
+        | SqlType::Timestamp(_, TimezoneInfo::Tz | TimezoneInfo::WithTimeZone) => {
+            change(sql_type, is_inside);
+        }
+        SqlType::Array(AngleBracket(item) | SquareBracket(item, _)) => {
+            visit_times(item, is_inside, change);
+        }
+        SqlType::Tuple(fields) | SqlType::Struct(fields, _) => {
+            fields.iter_mut().for_each(|it| visit_times(&mut it.field_type, true, change));
+        }
+        SqlType::Map(key, value) => {
+            visit_times(key, true, change);
+            visit_times(value, true, change);
+        }
+        _ => {}
     }
 }
 
@@ -195,12 +234,20 @@ fn to_arrow_type(sql_type: &SqlType) -> Option<DataType> {
         | SqlType::Timestamp(None, TimezoneInfo::None | TimezoneInfo::WithoutTimeZone) => {
             DataType::Timestamp(TimeUnit::Microsecond, None)
         }
+        SqlType::Time(None | Some(6), TimezoneInfo::None | TimezoneInfo::WithoutTimeZone) => {
+            DataType::Time64(TimeUnit::Microsecond)
+        }
+        SqlType::Time(Some(9), TimezoneInfo::None | TimezoneInfo::WithoutTimeZone) => {
+            DataType::Time64(TimeUnit::Nanosecond)
+        }
         SqlType::Custom(name, arguments) if arguments.is_empty() => {
             custom_to_arrow_type(&name.to_string().to_lowercase())?
         }
         SqlType::Custom(name, arguments) if name.to_string() == ZONED => {
             let zone = arguments.first()?.trim_matches('\'');
-            DataType::Timestamp(TimeUnit::Nanosecond, Some(zone.into()))
+            let has_nanos = arguments.get(1).is_some_and(|digits| digits == "9");
+            let unit = if has_nanos { TimeUnit::Nanosecond } else { TimeUnit::Microsecond };
+            DataType::Timestamp(unit, Some(zone.into()))
         }
         _ => return None,
     })
@@ -212,6 +259,7 @@ fn custom_to_arrow_type(name: &str) -> Option<DataType> {
         "short" => DataType::Int16,
         "long" => DataType::Int64,
         "uinteger" | "uint" => DataType::UInt32,
+        "time_ns" => DataType::Time64(TimeUnit::Nanosecond),
         "timestamp_s" => DataType::Timestamp(TimeUnit::Second, None),
         "timestamp_ms" => DataType::Timestamp(TimeUnit::Millisecond, None),
         "timestamp_us" | "timestamp_ntz" => DataType::Timestamp(TimeUnit::Microsecond, None),

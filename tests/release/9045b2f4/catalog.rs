@@ -81,3 +81,29 @@ fn a_catalog_accepts_writes() {
         "2.5,0.25,1704110400000|3.5,0.5,1704110400000"
     );
 }
+
+#[test]
+fn times_without_a_precision_keep_their_nanoseconds() {
+    let fixtures = fixtures();
+    let dir = fixtures.path();
+    assert_eq!(query(dir, "SELECT typeof(taken) FROM lab.readings"), "TIMESTAMPTZ(9)");
+    query(
+        dir,
+        "CREATE TABLE fine (a TIME_NS, b STRUCT(j JSON, t TIMESTAMPTZ(9)), c TIME_NS[]);
+         CREATE TABLE coarse (a TIME, b STRUCT(j JSON, t TIMESTAMPTZ), c TIME[]);
+         INSERT INTO fine SELECT t::TIME, {'j': '1', 't': t}, [t::TIME]
+         FROM (SELECT TIMESTAMPTZ '2024-01-01 10:00:00.123456789' AS t);
+         INSERT INTO coarse FROM fine",
+    );
+    // This is how that release wrote those types.
+    let definition = dir.join("catalog/tables/fine.sql");
+    let text = std::fs::read_to_string(&definition).expect("a definition");
+    std::fs::write(definition, text.replace("TIME_NS", "TIME").replace("(9)", ""))
+        .expect("written");
+    for (table, nanos) in [("fine", "123456789"), ("coarse", "123456000")] {
+        let sql = format!(
+            "SELECT nanosecond(a), nanosecond(b.t), nanosecond(c[1]), json_array(b.j) FROM {table}"
+        );
+        assert_eq!(query(dir, &sql), format!("{nanos},{nanos},{nanos},[1]"));
+    }
+}

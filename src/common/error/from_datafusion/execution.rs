@@ -152,13 +152,7 @@ fn nanosecond_overflow(text: &str) -> Option<Error> {
         between(text, "annot cast ", " to Timestamp(ns)").filter(|_| text.contains("representable"))
     })?;
     let message =
-        format!("{value} is out of range for TIMESTAMP_NS and TIMESTAMPTZ (years 1677 to 2262)");
+        format!("{value} is out of range for TIMESTAMP_NS and TIMESTAMPTZ(9) (years 1677 to 2262)");
     let error = Error::data(message).with_code(ErrorCode::DatetimeOverflow);
-    let calls = "for such years, use time_bucket(width, x::TIMESTAMPTZ(6)), day + t::INTERVAL, a \
-                 series of dates, or SET TimeZone and x::TIMESTAMP instead of AT TIME ZONE";
-    Some(
-        error
-            .hint("TIMESTAMP and TIMESTAMPTZ(6) have microseconds and reach the year 9999")
-            .hint(calls),
-    )
+    Some(error.hint("TIMESTAMP and TIMESTAMPTZ have microseconds and reach the year 9999"))
 }

@@ -28,7 +28,7 @@ pub(super) fn in_sql(call: &str) -> String {
         ("Float64", "DOUBLE"),
         ("Boolean", "BOOLEAN"),
         ("Date32", "DATE"),
-        ("Time64(ns)", "TIME"),
+        ("Time64(ns)", "TIME_NS"),
         ("Interval(MonthDayNano)", "INTERVAL"),
         ("Interval(DayTime)", "INTERVAL"),
         ("Duration(ns)", "INTERVAL"),

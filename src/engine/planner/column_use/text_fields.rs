@@ -9,7 +9,7 @@
 
 use std::collections::BTreeSet;
 
-use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::LogicalPlan;
 use swath_common::values::rounding::{exceeds_double, may_round};
 use swath_dataset::Dataset;
@@ -257,7 +257,7 @@ impl FieldUse<'_> {
             || matches!(to, DataType::Float32 | DataType::Float64 | DataType::Decimal128(_, 0..));
         let is_parsed = is_number
             || matches!(to, DataType::Boolean | DataType::Date32 | DataType::Timestamp(..))
-            || *to == DataType::Time64(TimeUnit::Nanosecond);
+            || matches!(to, DataType::Time64(_));
         // A long stream cannot be searched later for the position of a value that does not fit.
         let is_stream = self.column.source.dataset.files.iter().any(|file| file.source.is_stream());
         let is_useful = if field_type.is_string() {

@@ -32,7 +32,7 @@ use swath_output::commit::{
 use swath_output::partition::names;
 use swath_output::{
     FileOptions, ParquetTemplate, PartitionedWriteOptions, PartitionedWriter, WrittenFile,
-    has_nanoseconds, mark_logical_types,
+    mark_logical_types,
 };
 use swath_sql::binder::definition::Definition;
 use swath_sql::locations::sources::Source;
@@ -182,10 +182,6 @@ fn plan_new_files(
     path: &Path,
     mut fields: Vec<FieldRef>,
 ) -> NewFiles {
-    let exact = stored_fields(dataset).filter(|field| has_nanoseconds(field.data_type()));
-    let exact: HashSet<String> = exact.map(|field| field.name().to_lowercase()).collect();
-    let columns = dataset.columns.iter().filter(|it| exact.contains(&it.name.to_lowercase()));
-    file.nanosecond_types = columns.map(|column| column.data_type.clone()).collect();
     let template = footers(dataset).next().map(ParquetTemplate::for_sibling);
     file.template = template.map(|it| Arc::new(it.for_types_of(&Schema::new(fields.clone()))));
     let key_start = fields.len();

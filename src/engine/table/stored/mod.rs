@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::{Schema, SchemaRef};
+use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use datafusion::common::TableReference;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -223,7 +223,7 @@ async fn write_data_file(
     let failed = |error: std::io::Error| persistent.store.cannot_write(&error);
     let mut rows = rows.try_filter(|batch| std::future::ready(batch.num_rows() > 0));
     let Some(first) = rows.try_next().await? else { return Ok(None) };
-    let options = data_file_options(executor, schema);
+    let options = data_file_options(executor);
     let (staged, file) = persistent.store.stage(table, &executor.runtime)?;
     let mut writer = OutputFormat::Parquet
         .file_writer(Box::new(file.clone()), schema, &options)
@@ -258,11 +258,10 @@ fn kept_file_count(catalog: &Catalog, files: &[String]) -> usize {
     }
 }
 
-fn data_file_options(executor: &Executor, schema: &Schema) -> FileOptions {
+fn data_file_options(executor: &Executor) -> FileOptions {
     FileOptions {
         row_group_len_bytes: Some(executor.runtime.row_group_len_max_bytes()),
         has_exact_intervals: true,
-        nanosecond_types: schema.fields().iter().map(|it| it.data_type().clone()).collect(),
         thread_count: executor.runtime.thread_count(),
         ..FileOptions::default()
     }

@@ -72,6 +72,8 @@ pub struct Evidence {
     /// Those of the strings that spell a number, such as `"9.5"` in JSON.
     quoted_number_count: u64,
     time_count: u64,
+    /// Some of those times have nanoseconds.
+    has_fine_times: bool,
     /// Spreadsheet cells that are durations.
     duration_count: u64,
     true_count: u64,
@@ -344,9 +346,10 @@ impl Evidence {
     }
 
     fn observe_time(&mut self, text: &str) -> bool {
-        let is_time = parse::parse_time(text.as_bytes()).is_some();
-        self.time_count += u64::from(is_time);
-        is_time
+        let Some(nanos) = parse::parse_time(text.as_bytes()) else { return false };
+        self.time_count += 1;
+        self.has_fine_times |= nanos % 1_000 != 0;
+        true
     }
 
     fn add_null_word(&mut self, word: &str) {
@@ -373,6 +376,7 @@ impl Evidence {
         self.string_count += other.string_count;
         self.quoted_number_count += other.quoted_number_count;
         self.time_count += other.time_count;
+        self.has_fine_times |= other.has_fine_times;
         self.duration_count += other.duration_count;
         self.true_count += other.true_count;
         self.false_count += other.false_count;
@@ -459,7 +463,9 @@ impl Evidence {
             });
         }
         if self.time_count == all {
-            return Some(Decision::plain(DataType::Time64(TimeUnit::Nanosecond)));
+            let unit =
+                if self.has_fine_times { TimeUnit::Nanosecond } else { TimeUnit::Microsecond };
+            return Some(Decision::plain(DataType::Time64(unit)));
         }
         self.decide_for_at_least(all)
     }

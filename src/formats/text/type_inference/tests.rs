@@ -141,7 +141,8 @@ fn narrowest_exact_type() {
     check(&["2024-01-01T12:30:00Z"], micros(Some("UTC")));
     check(&["2024-01-01T12:30:00Z", "2024-01-01T12:30:00"], micros(Some("UTC")));
     check(&["2024-01-01T12:30:00Z", "2024-01-01"], micros(Some("UTC")));
-    check(&["9:30", "14:00:05.5"], DataType::Time64(TimeUnit::Nanosecond));
+    check(&["9:30", "14:00:05.5"], DataType::Time64(TimeUnit::Microsecond));
+    check(&["9:30", "14:00:05.123456789"], DataType::Time64(TimeUnit::Nanosecond));
     check(&["9:30", "24:30"], DataType::Utf8View);
     check(&["31/12/2023"], DataType::Date32);
     check(&["01/02/2023"], DataType::Utf8View);

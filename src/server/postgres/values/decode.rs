@@ -84,7 +84,7 @@ fn engine_type(known: &Type) -> Option<DataType> {
         Type::FLOAT8 => DataType::Float64,
         Type::BYTEA => DataType::Binary,
         Type::DATE => DataType::Date32,
-        Type::TIME => DataType::Time64(TimeUnit::Nanosecond),
+        Type::TIME => DataType::Time64(TimeUnit::Microsecond),
         Type::TIMESTAMP => DataType::Timestamp(TimeUnit::Microsecond, None),
         Type::TIMESTAMPTZ => DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into())),
         Type::INTERVAL => DataType::Interval(IntervalUnit::MonthDayNano),
@@ -130,7 +130,8 @@ pub(crate) fn from_text(text: &str, known: &Type, zone: Zone) -> Option<Param> {
             Err(_) => string_to_datetime(&Utc, local()).ok()?.naive_utc().into(),
         },
         Type::TIME => {
-            ScalarValue::Time64Nanosecond(Some(string_to_time_nanoseconds(local()).ok()?)).into()
+            ScalarValue::Time64Microsecond(Some(string_to_time_nanoseconds(local()).ok()? / 1000))
+                .into()
         }
         Type::TIMESTAMP => string_to_datetime(&Utc, local()).ok()?.naive_utc().into(),
         // Arrow needs a time before an offset.
@@ -182,7 +183,7 @@ fn from_binary(bytes: &[u8], known: &Type) -> Option<Param> {
         Type::FLOAT8 => f64::from_be_bytes(bytes.try_into().ok()?).into(),
         Type::BYTEA => bytes.into(),
         Type::DATE => NaiveDate::from_epoch_days(int4(bytes)?.checked_add(EPOCH_DAYS)?)?.into(),
-        Type::TIME => ScalarValue::Time64Nanosecond(Some(int8(bytes)?.checked_mul(1000)?)).into(),
+        Type::TIME => ScalarValue::Time64Microsecond(Some(int8(bytes)?)).into(),
         Type::TIMESTAMP | Type::TIMESTAMPTZ => {
             let moment =
                 chrono::DateTime::from_timestamp_micros(int8(bytes)?.checked_add(EPOCH_MICROS)?)?;

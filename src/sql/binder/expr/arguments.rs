@@ -129,6 +129,9 @@ impl Binder<'_> {
                 datetime::at_row_zone().call(call.args)
             }
             ("at_time_zone" | "strptime" | "try_strptime", _) => Expr::ScalarFunction(call),
+            ("now" | "current_time", _) => {
+                return units::coarsen_start_time(Expr::ScalarFunction(call), scope.schema());
+            }
             _ => return Expr::ScalarFunction(call),
         };
         let zone = self.time_zone();

@@ -27,7 +27,7 @@ pub(super) mod unify;
 mod window;
 mod written;
 
-use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::DFSchema;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::expr::SetQuantifier;
@@ -35,11 +35,10 @@ use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult};
 use datafusion::logical_expr::{Case, Expr, cast, lit, try_cast};
 use datafusion::sql::sqlparser::ast;
 use swath_common::error::Error;
-use swath_common::notes::Difference;
 use swath_common::traverse::Traverse;
 use swath_functions::cast::common_type::Context;
 use swath_functions::cast::from_string::bytea_call;
-use swath_functions::datetime::units::{cast_unusual_constant, is_coarse};
+use swath_functions::datetime::units::{cast_fine_constant, keep_nanos};
 
 pub(super) use self::aggregate::{OuterAggregate, is_count_of_rows};
 pub(super) use self::enums::sortable;
@@ -79,9 +78,9 @@ impl Binder<'_> {
             budget.count_node()?;
         }
         match syntax {
-            ast::Expr::BinaryOp { op: ast::BinaryOperator::And | ast::BinaryOperator::Or, .. } => {
-                self.bind_operation(syntax, scope)
-            }
+            ast::Expr::BinaryOp {
+                op: ast::BinaryOperator::And | ast::BinaryOperator::Or, ..
+            } => self.bind_operation(syntax, scope),
             _ => recurse(|| self.bind_rewritten(syntax, scope)),
         }
     }
@@ -245,26 +244,25 @@ impl Binder<'_> {
             let planned = type_names::plan_type(sql_type.clone(), self.state)?;
             self.cast_types.insert(sql_type.clone(), planned);
         }
-        let target = self.cast_types[sql_type].clone();
+        let mut target = self.cast_types[sql_type].clone();
         let value = self.bind_expr(value, scope)?;
         let value = self.quote_json_leaves(value, sql_type, scope)?;
+        let is_try = matches!(kind, Some(ast::CastKind::TryCast | ast::CastKind::SafeCast));
+        // A cast to TIMESTAMP is the way to drop nanoseconds, because TIMESTAMP_NS keeps them.
+        let keeps_nanos = type_names::has_open_precision(sql_type);
         let is_literal = kind.is_none() && matches!(sql_type, ast::DataType::Timestamp(None, _));
-        if let Some(constant) = cast_unusual_constant(&value, &target, is_literal) {
-            let is_cut = self.environment.has_coarse_literals
-                && matches!(target, DataType::Timestamp(_, None));
-            if !is_cut {
-                return Ok(constant);
-            }
-            self.remark_if(is_cut, Difference::CoarseLiteral);
+        if (is_literal || keeps_nanos && !is_try)
+            && let Some(constant) = cast_fine_constant(&value, &target)
+        {
+            return Ok(constant);
+        }
+        if keeps_nanos && let Ok(given) = scope.type_of(&value) {
+            target = keep_nanos(&given, target);
         }
         let logical = LogicalType::from_sql(sql_type);
         let value =
             scope.convert_json(value, SqlType { arrow: &target, logical: logical.as_ref() })?;
-        let is_try = matches!(kind, Some(ast::CastKind::TryCast | ast::CastKind::SafeCast));
-        let mut target = with_dimensions(&value, target, scope.schema());
-        if is_try && self.environment.has_far_timestamps {
-            self.widen_range(&mut target, &value, scope);
-        }
+        let target = with_dimensions(&value, target, scope.schema());
         if names_bytea(sql_type) && holds_strings(&value, scope.schema()) {
             return Ok(bytea_call(value, &target, is_try)?);
         }
@@ -274,16 +272,6 @@ impl Binder<'_> {
             return Ok(logical.cast(strings, is_try, self.state)?);
         }
         Ok(explicit_cast(value, target, is_try, scope.schema())?)
-    }
-
-    /// Gives a TIMESTAMPTZ microseconds, which reach the year 9999.
-    fn widen_range(&self, target: &mut DataType, value: &Expr, scope: &Scope<'_>) {
-        let DataType::Timestamp(unit @ TimeUnit::Nanosecond, Some(_)) = target else { return };
-        let source = scope.type_of(value).unwrap_or(DataType::Null);
-        if source.is_string() || is_coarse(&source) {
-            *unit = TimeUnit::Microsecond;
-            self.remark_if(source.is_string(), Difference::CoarseTimestamps);
-        }
     }
 
     fn bind_case(
