@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::common::config::{ConfigEntry, ConfigExtension, ExtensionOptions};
-use datafusion::error::{DataFusionError, Result};
+use datafusion::error::Result;
 use datafusion::logical_expr::SetVariable;
 use swath_common::error::{Error, ErrorCode, nearest};
 use swath_common::units::{parse_bytes, parse_duration};
@@ -114,94 +114,186 @@ impl ExtensionOptions for Settings {
     }
 
     fn set(&mut self, key: &str, value: &str) -> Result<()> {
-        let fail = |error: Error| Err(DataFusionError::from(error));
-        let switch = || {
-            let invalid = || invalid_value(&format!("swath.{key}"), value, "on or off");
-            parse_switch(value).ok_or_else(|| invalid().hint(format!("SET swath.{key} = on")))
+        let Some(setting) = DECLARED.iter().find(|it| it.name == key) else {
+            return Err(undefined_setting(key).into());
         };
-        match (key, value.to_lowercase().as_str()) {
-            ("reuse", _) => self.reuse = switch()?,
-            ("column_cache", _) => self.column_cache = switch()?,
-            ("frugal", _) => self.low_memory = switch()?,
-            ("repeatable", _) => self.repeatable = switch()?,
-            ("trace", _) => self.trace = switch()?,
-            ("duckdb_names", _) => self.duckdb_names = switch()?,
-            ("immediate_file_writes", _) => self.immediate_file_writes = switch()?,
-            ("planning_limit", "off" | "none") => self.planning_limit = None,
-            ("planning_limit", text) => self.planning_limit = Some(parse_duration(text)?),
-            ("max_scan_bytes", text) => {
-                let limit = parse_scan_limit(text)?;
-                self.max_scan_bytes = limit.into_iter().chain(self.engine_scan_bytes).min();
-            }
-            ("threshold_divisor", text) => match text.parse::<u32>() {
-                Ok(divisor @ 1..) => self.threshold_divisor = divisor,
-                _ => return fail(invalid_value(key, value, "a positive integer")),
-            },
-            ("single_task_bytes", "0") => self.single_task_bytes = 0,
-            ("single_task_bytes", text) => self.single_task_bytes = parse_bytes(text)?,
-            ("default_order", "asc" | "ascending") => self.default_order.is_descending = false,
-            ("default_order", "desc" | "descending") => self.default_order.is_descending = true,
-            ("default_order", _) => return fail(invalid_value(key, value, "asc or desc")),
-            ("default_null_order", text) => match NullOrder::parse(text) {
-                Some(nulls) => self.default_order.nulls = nulls,
-                None => {
-                    let valid = "nulls_first, nulls_last, postgres, sqlite or mysql";
-                    return fail(invalid_value(key, value, valid));
-                }
-            },
-            _ => {
-                let names = Vec::from_iter(self.entries().into_iter().map(|entry| entry.key));
-                let keys = names.iter().map(|name| name.trim_start_matches("swath."));
-                let hint = match nearest(key, keys) {
-                    Some(key) => format!("did you mean swath.{key}?"),
-                    None => format!("valid settings: {}", names.join(", ")),
-                };
-                let error = Error::sql(format!("setting `swath.{key}` does not exist"));
-                return fail(error.with_code(ErrorCode::UndefinedObject).hint(hint));
-            }
-        }
-        Ok(())
+        Ok((setting.set)(self, Given { key, text: &value.to_lowercase() })?)
     }
 
     fn entries(&self) -> Vec<ConfigEntry> {
-        let switch = |is_on| if is_on { "on" } else { "off" }.to_string();
-        let limit = |value: Option<String>| value.unwrap_or_else(|| switch(false));
-        let direction = if self.default_order.is_descending { "desc" } else { "asc" };
-        let values = [
-            ("reuse", switch(self.reuse)),
-            ("column_cache", switch(self.column_cache)),
-            ("frugal", switch(self.low_memory)),
-            ("repeatable", switch(self.repeatable)),
-            ("planning_limit", limit(self.planning_limit.map(|t| format!("{}ms", t.as_millis())))),
-            ("max_scan_bytes", limit(self.max_scan_bytes.map(|len| len.to_string()))),
-            ("default_order", direction.to_string()),
-            ("default_null_order", self.default_order.nulls.name().to_string()),
-            ("trace", switch(self.trace)),
-            ("duckdb_names", switch(self.duckdb_names)),
-            ("immediate_file_writes", switch(self.immediate_file_writes)),
-            ("single_task_bytes", self.single_task_bytes.to_string()),
-            ("threshold_divisor", self.threshold_divisor.to_string()),
-        ];
-        let descriptions = [
-            "Cache the partial aggregates of files, and read only new or changed files",
-            "Keep file metadata, and columns that are read more than once, in memory",
-            "Operators spill to disk from the start, instead of when memory runs out",
-            "Make ties and row order independent of the thread count, at some cost in speed",
-            "Maximum time for planning a statement",
-            "Maximum number of bytes that a statement may read from files",
-            "Direction of a sort key without ASC or DESC",
-            "Place of NULLs in a sort key without NULLS FIRST or NULLS LAST",
-            "Add notes that name the optimizer rules that changed a plan, and its operators",
-            "Give DuckDB's names to new columns and tables, and its form to DESCRIBE and the metadata",
-            "In a transaction, commit a write that has no rollback at once instead of refusing it",
-            "Input size below which a statement whose row order is visible runs as one task",
-            "For tests: divide the input sizes at which optimizer rules choose another plan",
-        ];
-        let entries = values.into_iter().zip(descriptions).map(|((name, value), description)| {
-            ConfigEntry { key: format!("swath.{name}"), value: Some(value), description }
+        let entries = DECLARED.iter().map(|setting| ConfigEntry {
+            key: format!("swath.{}", setting.name),
+            value: Some((setting.show)(self)),
+            description: setting.description,
         });
         entries.collect()
     }
+}
+
+/// A setting as SET and SHOW know it.
+struct Declaration {
+    /// Without `swath.`.
+    name: &'static str,
+    description: &'static str,
+    show: fn(&Settings) -> String,
+    set: fn(&mut Settings, Given<'_>) -> Result<(), Error>,
+}
+
+/// The value in a SET, in lower case.
+#[derive(Clone, Copy)]
+struct Given<'a> {
+    key: &'a str,
+    text: &'a str,
+}
+
+impl Given<'_> {
+    fn invalid(self, valid: &str) -> Error {
+        invalid_value(self.key, self.text, valid)
+    }
+
+    fn to_switch(self) -> Result<bool, Error> {
+        parse_switch(self.text).ok_or_else(|| {
+            let name = format!("swath.{}", self.key);
+            invalid_value(&name, self.text, "on or off").hint(format!("SET {name} = on"))
+        })
+    }
+}
+
+/// Declares a setting that is on or off.
+macro_rules! switch {
+    ($name:literal, $field:ident, $description:literal) => {
+        Declaration {
+            name: $name,
+            description: $description,
+            show: |settings| if settings.$field { "on" } else { "off" }.to_string(),
+            set: |settings, given| {
+                settings.$field = given.to_switch()?;
+                Ok(())
+            },
+        }
+    };
+}
+
+const DECLARED: &[Declaration] = &[
+    switch!(
+        "reuse",
+        reuse,
+        "Cache the partial aggregates of files, and read only new or changed files"
+    ),
+    switch!(
+        "column_cache",
+        column_cache,
+        "Keep file metadata, and columns that are read more than once, in memory"
+    ),
+    switch!(
+        "frugal",
+        low_memory,
+        "Operators spill to disk from the start, instead of when memory runs out"
+    ),
+    switch!(
+        "repeatable",
+        repeatable,
+        "Make ties and row order independent of the thread count, at some cost in speed"
+    ),
+    Declaration {
+        name: "planning_limit",
+        description: "Maximum time for planning a statement",
+        show: |settings| match settings.planning_limit {
+            Some(limit) => format!("{}ms", limit.as_millis()),
+            None => "off".to_string(),
+        },
+        set: |settings, given| {
+            settings.planning_limit = match given.text {
+                "off" | "none" => None,
+                text => Some(parse_duration(text)?),
+            };
+            Ok(())
+        },
+    },
+    Declaration {
+        name: "max_scan_bytes",
+        description: "Maximum number of bytes that a statement may read from files",
+        show: |settings| settings.max_scan_bytes.map_or("off".to_string(), |len| len.to_string()),
+        set: |settings, given| {
+            let limit = parse_scan_limit(given.text)?;
+            settings.max_scan_bytes = limit.into_iter().chain(settings.engine_scan_bytes).min();
+            Ok(())
+        },
+    },
+    Declaration {
+        name: "default_order",
+        description: "Direction of a sort key without ASC or DESC",
+        show: |settings| {
+            if settings.default_order.is_descending { "desc" } else { "asc" }.to_string()
+        },
+        set: |settings, given| {
+            settings.default_order.is_descending = match given.text {
+                "asc" | "ascending" => false,
+                "desc" | "descending" => true,
+                _ => return Err(given.invalid("asc or desc")),
+            };
+            Ok(())
+        },
+    },
+    Declaration {
+        name: "default_null_order",
+        description: "Place of NULLs in a sort key without NULLS FIRST or NULLS LAST",
+        show: |settings| settings.default_order.nulls.name().to_string(),
+        set: |settings, given| {
+            let invalid = || given.invalid("nulls_first, nulls_last, postgres, sqlite or mysql");
+            settings.default_order.nulls = NullOrder::parse(given.text).ok_or_else(invalid)?;
+            Ok(())
+        },
+    },
+    switch!(
+        "trace",
+        trace,
+        "Add notes that name the optimizer rules that changed a plan, and its operators"
+    ),
+    switch!(
+        "duckdb_names",
+        duckdb_names,
+        "Give DuckDB's names to new columns and tables, and its form to DESCRIBE and the metadata"
+    ),
+    switch!(
+        "immediate_file_writes",
+        immediate_file_writes,
+        "In a transaction, commit a write that has no rollback at once instead of refusing it"
+    ),
+    Declaration {
+        name: "single_task_bytes",
+        description: "Input size below which a statement whose row order is visible runs as one task",
+        show: |settings| settings.single_task_bytes.to_string(),
+        set: |settings, given| {
+            settings.single_task_bytes =
+                if given.text == "0" { 0 } else { parse_bytes(given.text)? };
+            Ok(())
+        },
+    },
+    Declaration {
+        name: "threshold_divisor",
+        description: "For tests: divide the input sizes at which optimizer rules choose another plan",
+        show: |settings| settings.threshold_divisor.to_string(),
+        set: |settings, given| {
+            let divisor = given.text.parse().ok().filter(|divisor| *divisor > 0);
+            settings.threshold_divisor =
+                divisor.ok_or_else(|| given.invalid("a positive integer"))?;
+            Ok(())
+        },
+    },
+];
+
+fn undefined_setting(key: &str) -> Error {
+    let names = DECLARED.iter().map(|setting| setting.name);
+    let hint = match nearest(key, names.clone()) {
+        Some(name) => format!("did you mean swath.{name}?"),
+        None => format!(
+            "valid settings: {}",
+            Vec::from_iter(names.map(|it| format!("swath.{it}"))).join(", ")
+        ),
+    };
+    let error = Error::sql(format!("setting `swath.{key}` does not exist"));
+    error.with_code(ErrorCode::UndefinedObject).hint(hint)
 }
 
 pub(crate) fn parse_switch(value: &str) -> Option<bool> {
