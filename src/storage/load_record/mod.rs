@@ -31,7 +31,6 @@ pub use self::source_columns::{SourceColumn, SourceColumns, ValueUses};
 /// The prefix of each version of [`FileEntry`], and its length. Each is the start of the next.
 const VERSION_2: (&str, usize) = ("2~", 60);
 const VERSION_3: (&str, usize) = ("3~", 89);
-/// Only the files of partitions need it.
 const VERSION_4: (&str, usize) = ("4~", FileEntry::LEN_BYTES);
 const COLUMNS_PREFIX: &str = "2c~";
 const TRACES_PREFIX: &str = "2t~";
@@ -198,10 +197,8 @@ impl Entry for FileEntry {
         bytes.put_u16_le(self.inode);
         bytes.put_u32_le(self.generation);
         bytes.put_u8(self.has_named_rows.into());
-        if self.partition != 0 {
-            bytes.put_u32_le(self.partition);
-            bytes.put_u8(self.gone_count);
-        }
+        bytes.put_u32_le(self.partition);
+        bytes.put_u8(self.gone_count);
     }
 
     fn read(mut bytes: &[u8]) -> Self {
@@ -300,20 +297,12 @@ fn retain_new<E: Clone + Eq + Hash>(entries: &mut Vec<E>, known: &[E]) {
 }
 
 fn encode<E: Entry>(prefix: &str, entries: &[E], len_max_bytes: usize) -> Vec<String> {
-    encode_with_len((prefix, E::LEN_BYTES), entries, len_max_bytes)
-}
-
-fn encode_with_len<E: Entry>(
-    (prefix, len_bytes): (&str, usize),
-    entries: &[E],
-    len_max_bytes: usize,
-) -> Vec<String> {
     let part = |entries: &[E]| {
         let mut bytes = Vec::new();
         entries.iter().for_each(|entry| entry.write(&mut bytes));
         format!("{prefix}{}", URL_SAFE_NO_PAD.encode(bytes))
     };
-    entries.chunks(len_max_bytes / len_bytes).map(part).collect()
+    entries.chunks(len_max_bytes / E::LEN_BYTES).map(part).collect()
 }
 
 fn decode<E: Entry>(text: &str, entries: &mut Vec<E>) -> Option<()> {
@@ -413,10 +402,8 @@ impl LoadRecord {
 
     /// Parts with at most so many bytes before Base64.
     pub fn encode(&self, len_max_bytes: usize) -> Vec<String> {
-        let (others, in_partitions): (Vec<FileEntry>, Vec<FileEntry>) =
-            self.files.iter().partition(|file| file.partition == 0);
-        let mut parts = encode_with_len(VERSION_3, &others, len_max_bytes);
-        parts.extend(encode_with_len(VERSION_4, &in_partitions, len_max_bytes));
+        let mut parts = encode(VERSION_4.0, &self.files, len_max_bytes);
+        // These hashes cannot be migrated without their files, so a copy of a record keeps them.
         parts.extend(encode("", &self.addresses, len_max_bytes));
         parts.extend(encode(COLUMNS_PREFIX, &self.columns, len_max_bytes));
         parts.extend(encode(TRACES_PREFIX, &self.traces, len_max_bytes));
