@@ -4,7 +4,7 @@
 //! is decided by the [`Engine`], so build it with [`roots`](swath_engine::EngineBuilder::roots).
 //!
 //! ```
-//! # mod swath { pub use {swath_engine::*, swath_server as server}; }
+//! # mod swath { pub use swath_engine::*; pub mod server { pub use swath_server::*; } }
 //! # fn main() -> swath::Result<()> {
 //! # std::env::set_current_dir("../..").expect("the repository");
 //! use swath::server::{Access, Server, Users};
