@@ -57,11 +57,6 @@ fn update(change: impl FnOnce(&mut Trace)) {
     }
 }
 
-/// Discards the trace of a plan that is not used.
-pub fn clear() {
-    update(|trace| *trace = Trace::default());
-}
-
 /// Records that a rule had an effect.
 pub(crate) fn record_rule(name: &str) {
     update(|trace| {

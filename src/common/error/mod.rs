@@ -148,6 +148,8 @@ pub enum Detail {
     WiderType(String, String),
     /// A text file of this dataset may have an encoding or an escape that its sample did not show.
     UnprovenDialect(u64),
+    /// The plan of a statement has asked for files or column types, which its next attempt has.
+    Unplanned,
     /// The message is DataFusion's or Arrow's.
     FromDataFusion,
     /// This function or operator of a plan does not accept its operands.

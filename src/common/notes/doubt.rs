@@ -179,17 +179,6 @@ impl DoubtCheck {
         checked.count = 0;
     }
 
-    pub fn query_count(&self) -> usize {
-        self.0.lock().queries.len()
-    }
-
-    /// Forgets the later queries, whose notes are discarded too.
-    pub fn truncate_queries(&self, query_count: usize) {
-        let mut checked = self.0.lock();
-        checked.queries.truncate(query_count);
-        checked.count = 0;
-    }
-
     /// Announces that a plan runs, whose readers report to these notes.
     pub fn start(&self, notes: &Notes) {
         self.0.lock().notes = Some(notes.clone());

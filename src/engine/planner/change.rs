@@ -23,7 +23,7 @@ use swath_sql::statement::change::Verb;
 use super::assignment::{AssignedQuery, Conversion, Target};
 use super::column_use::decimal_comma_error;
 use super::destination::Destination;
-use super::rebind::{Need, Planning, Unplanned};
+use super::needs::{Need, Planning, Unplanned};
 use super::{Planner, Request};
 
 /// A table up to this size is read by one task, so that `nextval` numbers its rows in order.

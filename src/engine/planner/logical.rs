@@ -27,7 +27,7 @@ use swath_sql::unsupported;
 use super::Planner;
 use super::assignment::AssignedQuery;
 use super::lineage::Usage;
-use super::rebind::{Need, Planning, Unplanned};
+use super::needs::{Need, Planning, Unplanned};
 use super::unseen_columns::{needs_all_files, needs_late_keys};
 use crate::catalog::session_catalog::SessionCatalog;
 

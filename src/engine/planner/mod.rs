@@ -7,7 +7,7 @@
 //! physical  the optimizer, `dynamic_pruning` and the physical planner
 //! ```
 //!
-//! `rebind` is the entry point. It repeats these steps if they need more files or other types.
+//! `needs` is the entry point. It ends the attempt if these steps need more files or other types.
 
 pub(super) mod assignment;
 pub(super) mod bad_files;
@@ -29,13 +29,13 @@ mod location_values;
 pub(super) mod logical;
 pub(super) mod materialized_view;
 mod metadata_functions;
+pub(super) mod needs;
 pub(super) mod nested;
 pub(super) mod open;
 pub(super) mod opener;
 pub(super) mod parameter_types;
 pub(super) mod physical;
 pub(super) mod read_tables;
-pub(super) mod rebind;
 #[cfg(feature = "databases")]
 mod remote_comparisons;
 pub(super) mod resolve;

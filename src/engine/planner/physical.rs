@@ -23,7 +23,7 @@ use swath_sql::survey::Surveyed;
 
 use super::dynamic_pruning::{Pruner, SharedPlans, reads_partitions};
 use super::materialized_view::MaterializedViews;
-use super::rebind::{Need, Planning, Unplanned};
+use super::needs::{Need, Planning, Unplanned};
 use super::single_task::{as_single_task, is_single_task, prefers_single_task};
 use super::{Planned, Planner};
 use crate::catalog::logical_types::with_embedded_json;

@@ -52,6 +52,8 @@ const BAD_FILES_MAX: usize = 1000;
 /// [`Attempts::find_cause`] that prepares the next attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Cause {
+    /// Its plan needs more files or other column types.
+    Need,
     /// The layout of a large JSON file was a guess, on which the error may depend.
     ProvisionalLayout,
     /// The sample of a JSON stream or object lacks a key or a type.
@@ -71,8 +73,8 @@ pub(super) enum Cause {
 impl Cause {
     fn count_max(self) -> usize {
         match self {
-            // Each time, more of the files is inspected, which comes to an end.
-            Cause::ProvisionalLayout | Cause::ShortSample => usize::MAX,
+            // Each time, more of the files is inspected or a column is settled, which comes to an end.
+            Cause::Need | Cause::ProvisionalLayout | Cause::ShortSample => usize::MAX,
             // This happens once for each location.
             Cause::LateDialect => usize::MAX,
             Cause::BadFile => BAD_FILES_MAX,
@@ -126,6 +128,10 @@ impl Attempts {
         sources: &[Source],
         session: &SessionParts,
     ) -> Option<Cause> {
+        // No row has been read, so even a pipe without a copy can start again.
+        if error.has_detail(&Detail::Unplanned) {
+            return self.count(Cause::Need);
+        }
         if error.is_transient() {
             self.files.discard_remote_listings();
         }

@@ -65,11 +65,6 @@ impl ReadSet {
         self.0.lock().datasets.push(read);
     }
 
-    /// Keeps only the first datasets, because the others are opened again.
-    pub(crate) fn truncate_datasets(&self, count: usize) {
-        self.0.lock().datasets.truncate(count);
-    }
-
     /// The datasets of plain files, in the order in which they were opened.
     pub(crate) fn datasets(&self) -> Vec<ReadDataset> {
         self.0.lock().datasets.clone()

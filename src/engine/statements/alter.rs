@@ -77,7 +77,6 @@ async fn bind_alter(
     let rows = build::table(nested.add_hidden_table(rows), None, alias);
     let plan = async |new: &Alteration| {
         let (mut planner, query) = (nested.clone(), new.select_rows(rows.clone()).into());
-        planner.overrides = Some(Default::default());
         let table = planner.plan_part(query, async |planner, bound| {
             let (query, types) = planner.logical_with_types(&bound.statement).await?;
             let rows = planner.runnable(&query, true).await?;

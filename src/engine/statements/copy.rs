@@ -17,7 +17,7 @@ use super::find_table::has_rows;
 use super::inherited_record::Inheritance;
 use super::untyped_columns::untyped_entries;
 use crate::planner::destination::Destination;
-use crate::planner::rebind::Planning;
+use crate::planner::needs::Planning;
 use crate::planner::{Bound, Planned, Planner, Request};
 use crate::results::answer::AnswerKind;
 use crate::runtime::read_set::ReadSet;

@@ -9,7 +9,7 @@ use swath_sql::statement::summarize;
 use swath_sql::survey::Surveyed;
 
 use crate::planner::destination::Destination;
-use crate::planner::rebind::Planning;
+use crate::planner::needs::Planning;
 use crate::planner::{Bound, Planned, Planner, Request};
 
 /// Quantiles are exact for files up to this size, because they keep all values in memory.

@@ -16,9 +16,9 @@ use swath_sql::locations::sources::Source;
 
 use crate::catalog::session_catalog::SessionCatalog;
 use crate::planner::Planner;
+use crate::planner::needs::Unplanned;
 use crate::planner::nested::Inherited;
 use crate::planner::open::OpenTable;
-use crate::planner::rebind::Unplanned;
 use crate::runtime::executor::Executor;
 use crate::table::NewRows;
 use crate::table::context::Context;

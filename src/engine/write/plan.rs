@@ -18,7 +18,7 @@ use super::append_check::check_appended_numbers;
 use super::logical_types::{Stored, assign_logical_types, unquote_variants};
 use super::time_formats::format_times;
 use super::time_zones::cast_appended_times;
-use crate::planner::rebind::Planning;
+use crate::planner::needs::Planning;
 use crate::planner::{Bound, Planned, Planner};
 
 /// A query on its way to files.

@@ -8,7 +8,7 @@ use swath_sql::binder::inferred_types::{Context, InferredColumns, TypeRequest};
 use super::overrides::Override;
 use super::{Inference, InferredColumn, Inputs, TypeChange, explain};
 use crate::planner::lineage::{Origin, find_column};
-use crate::planner::rebind::{Need, Unplanned};
+use crate::planner::needs::{Need, Unplanned};
 
 impl InferredColumn {
     /// The most likely first. Some only serve to explain an error.

@@ -36,8 +36,8 @@ use super::Planner;
 use super::assignment::AssignedQuery;
 use super::destination::Destination;
 use super::lineage::{Basis, Origin, Partner, Usage, Use};
+use super::needs::{Need, Planning, Unplanned};
 use super::open::Registered;
-use super::rebind::{Need, Planning, Unplanned};
 
 /// The open tables of one attempt, and those of their columns whose use matters.
 #[derive(Debug)]

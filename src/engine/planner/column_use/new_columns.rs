@@ -11,7 +11,7 @@ use swath_plan::field_text::{ValueSource, find_sources};
 use super::{Inference, Inputs, cast_to_text};
 use crate::planner::assignment::Target;
 use crate::planner::lineage::{Origin, find_column};
-use crate::planner::rebind::Planning;
+use crate::planner::needs::Planning;
 
 impl Inputs {
     /// The rows as a table stores them. The columns that have none of the `targets` are new.

@@ -20,7 +20,7 @@ use swath_dataset::provider::DatasetTable;
 use super::keys::{ScanKey, find_scan_keys, prune_scans};
 use super::subplans::{Evaluated, ROWS_MAX};
 use super::{Pruner, compares_exactly, limit_rows};
-use crate::planner::rebind::Planning;
+use crate::planner::needs::Planning;
 
 /// By which factor the number of partitions grows from one attempt to the next.
 const GROWTH: usize = 4;

@@ -11,7 +11,7 @@ use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, lit};
 use super::keys::{find_scan_keys, prune_scans, replace_columns};
 use super::subplans::Evaluated;
 use super::{Pruner, compares_exactly, limit_rows};
-use crate::planner::rebind::Planning;
+use crate::planner::needs::Planning;
 
 /// Up to this many rows of a join input are put into its conditions other than equalities.
 const SUBSTITUTED_ROWS_MAX: usize = 32;

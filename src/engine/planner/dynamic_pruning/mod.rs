@@ -31,7 +31,7 @@ use self::keys::partitioned_table;
 pub(super) use self::keys::{input_value, replace_columns};
 pub(super) use self::subplans::SharedPlans;
 use self::subqueries::inline_subqueries;
-use super::rebind::Planning;
+use super::needs::Planning;
 use crate::runtime::executor::Executor;
 
 pub(super) struct Pruner<'a> {

@@ -25,8 +25,8 @@ use swath_plan::repeatable::varies_by_mention;
 
 use super::Pruner;
 use super::keys::ScanKey;
+use crate::planner::needs::{Need, Planning, Unplanned};
 use crate::planner::physical::order_shared_plan;
-use crate::planner::rebind::{Need, Planning, Unplanned};
 
 /// A subplan with more rows prunes nothing.
 pub(super) const ROWS_MAX: usize = 10_000;

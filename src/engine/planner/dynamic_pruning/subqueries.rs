@@ -13,7 +13,7 @@ use swath_plan::outer_refs::subquery_from;
 use super::Pruner;
 use super::keys::{find_scan_keys, prune_scans, replace_columns};
 use super::subplans::Evaluated;
-use crate::planner::rebind::Planning;
+use crate::planner::needs::Planning;
 
 /// The subqueries that have run, by the address of their plans.
 #[derive(Default)]

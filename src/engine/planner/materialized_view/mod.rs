@@ -40,7 +40,7 @@ use self::fingerprint::{compute_fingerprint, find_volatility};
 use self::small_inputs::read_small_inputs;
 pub(crate) use self::store::Rows;
 use self::store::{ResultWriter, StoredResult, ViewStore};
-use super::rebind::Planning;
+use super::needs::Planning;
 use super::resolve::Resolver;
 use super::statement::Statement;
 use super::{Bound, Planned, Planner, Request};

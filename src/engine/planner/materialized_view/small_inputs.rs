@@ -25,7 +25,7 @@ use swath_plan::cte_marker::reads_work_table;
 
 use super::memory_table;
 use crate::planner::Planner;
-use crate::planner::rebind::Planning;
+use crate::planner::needs::Planning;
 
 /// Replaces the small inputs of joins in an optimized plan by their rows.
 pub(super) async fn read_small_inputs(

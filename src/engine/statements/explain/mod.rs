@@ -26,7 +26,7 @@ use super::change::collect::{Collector, nullable};
 use super::load::find_new_files;
 use super::open_change::OpenChange;
 use crate::planner::destination::Destination;
-use crate::planner::rebind::Unplanned;
+use crate::planner::needs::Unplanned;
 use crate::planner::single_task::as_single_task;
 use crate::planner::{Planned, Planner, Request};
 use crate::results::answer::AnswerKind;

@@ -27,7 +27,7 @@ use super::selection::{loaded_dataset, plan_selection, reads_source};
 use crate::catalog::names::relation_key;
 use crate::planner::Planner;
 use crate::planner::destination::PlannedLoad;
-use crate::planner::rebind::{Planning, Unplanned};
+use crate::planner::needs::{Planning, Unplanned};
 use crate::planner::value_uses::find_value_uses;
 use crate::runtime::remote::Remote;
 

@@ -18,7 +18,7 @@ use super::columns::TargetKind;
 use super::outputs::{fill_defaults, find_source_column};
 use super::query::LoadQuery;
 use crate::planner::assignment::{self, AssignedQuery, Conversion};
-use crate::planner::rebind::Planning;
+use crate::planner::needs::Planning;
 use crate::planner::{Bound, Planner};
 use crate::write::Target;
 use crate::write::plan::WrittenRows;

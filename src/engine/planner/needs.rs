@@ -1,14 +1,13 @@
-//! The planning loop: binds a statement again until it has the files and column types that it
-//! needs.
+//! The entry to planning. A plan that needs more files or other column types records that, and ends
+//! its attempt with [`Detail::Unplanned`]. The next attempt of `runner/retry.rs` then has them.
 //!
 //! Invariant: an incomplete plan never runs. [`Unplanned`] does not convert to an [`Error`], so a
-//! need cannot leave the planner, and scans can request files only inside this loop.
+//! need cannot get lost on its way here, and scans can request files only meanwhile.
 
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::LogicalPlan;
-use swath_common::error::{Error, ErrorKind, Result};
+use swath_common::error::{Detail, Error, ErrorKind, Result};
 use swath_common::notes::Notes;
-use swath_optimizer::trace;
 use swath_sql::params::Params;
 use swath_sql::statement::Statement as SqlStatement;
 
@@ -49,7 +48,7 @@ impl From<DataFusionError> for Unplanned {
 }
 
 impl Unplanned {
-    /// The error of a step outside the loop, whose tables are known to be complete.
+    /// The error of a step outside [`Planner::plan_for`], whose tables are known to be complete.
     pub(crate) fn into_error(self) -> Error {
         match self {
             Unplanned::Failed(error) => error,
@@ -59,8 +58,8 @@ impl Unplanned {
 }
 
 impl Planner<'_> {
-    /// Binds a statement and plans it with `make_plan`. That may be called several times, so it
-    /// must have no effect: the caller executes what it returns.
+    /// Binds a statement and plans it with `make_plan`. The statement may start again after that, so
+    /// it must have no effect so far: the caller executes what this returns.
     pub(crate) async fn plan_with<T>(
         &mut self,
         statement: &SqlStatement,
@@ -79,7 +78,7 @@ impl Planner<'_> {
         make_plan: impl AsyncFn(&Self, &Bound<'_>) -> Planning<T>,
     ) -> Result<T> {
         self.destination = destination;
-        match self.plan_until_complete(statement, request, &make_plan).await {
+        match self.try_plan(statement, request, &make_plan).await {
             Err(error) if error.may_be_about_operands() && error.written_name().is_none() => {
                 Err(Box::pin(self.diagnose(statement, request, &make_plan)).await.unwrap_or(error))
             }
@@ -97,57 +96,38 @@ impl Planner<'_> {
     ) -> Option<Error> {
         let mut planner = Planner { checks_operations: true, ..self.clone() };
         planner.executor.notes = Notes::default();
-        let found = planner.plan_until_complete(statement, request, make_plan).await.err();
+        let found = planner.try_plan(statement, request, make_plan).await.err();
         found.filter(|it| it.written_name().is_some() || it.rejecting_operation().is_some())
     }
 
-    async fn plan_until_complete<T>(
+    async fn try_plan<T>(
         &mut self,
         statement: &SqlStatement,
         request: Request<'_>,
         make_plan: &impl AsyncFn(&Self, &Bound<'_>) -> Planning<T>,
     ) -> Result<T> {
         let files = self.executor.files.clone();
-        let checkpoint = self.executor.notes.checkpoint();
-        let query_count = self.executor.doubts.query_count();
-        let read_count = self.inherited.read_set.as_ref().map_or(0, |reads| reads.datasets().len());
-        loop {
-            let _timer = self.executor.timer.run();
-            files.begin_plan();
-            let bound = Box::pin(self.open_inputs(statement.clone(), request)).await;
-            let built = match bound {
-                Ok(bound) => Box::pin(make_plan(self, &bound)).await,
-                Err(error) => Err(Unplanned::Failed(error)),
-            };
-            let need = match built {
-                _ if files.has_requests() => Need::RequestedFiles,
-                Err(Unplanned::Needs(need)) => need,
-                Err(Unplanned::Failed(error))
-                    if files.is_partial() && may_depend_on_sample(&error) =>
-                {
-                    Need::AllFiles
-                }
-                Err(Unplanned::Failed(error)) => {
-                    files.end_plan(false);
-                    return Err(error);
-                }
-                Ok(planned) => {
-                    files.end_plan(false);
-                    return Ok(planned);
-                }
-            };
-            files.end_plan(true);
-            self.executor.timer.check()?;
-            self.supply(need);
-            self.executor.notes.restore(&checkpoint);
-            self.executor.doubts.truncate_queries(query_count);
-            self.inputs.inferred = None;
-            self.views.take_summaries();
-            if let Some(reads) = &self.inherited.read_set {
-                reads.truncate_datasets(read_count);
+        let _timer = self.executor.timer.run();
+        files.begin_plan();
+        let built = match Box::pin(self.open_inputs(statement.clone(), request)).await {
+            Ok(bound) => Box::pin(make_plan(self, &bound)).await,
+            Err(error) => Err(Unplanned::Failed(error)),
+        };
+        let need = match built {
+            _ if files.has_requests() => Need::RequestedFiles,
+            Err(Unplanned::Needs(need)) => need,
+            Err(Unplanned::Failed(error)) if files.is_partial() && may_depend_on_sample(&error) => {
+                Need::AllFiles
             }
-            trace::clear();
-        }
+            complete => {
+                files.end_plan(false);
+                return complete.map_err(Unplanned::into_error);
+            }
+        };
+        files.end_plan(true);
+        self.executor.timer.check()?;
+        self.supply(need);
+        Err(Error::internal("a plan lacks files or types").with_detail(Detail::Unplanned))
     }
 
     /// The same for a statement that the engine has built from stored definitions. It has no
