@@ -4,13 +4,12 @@ use std::hash::Hasher;
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::compute::kernels::cast_utils::string_to_datetime;
 use datafusion::arrow::datatypes::TimeUnit;
 use datafusion::catalog::TableProvider;
 use swath_common::error::{Error, ErrorCode, Place, Result};
 use swath_common::logical_type::LogicalTypes;
-use swath_common::values::parse::{DateOrder, Notation, normalize_local_time};
-use swath_common::zone::Zone;
+use swath_common::time_zone::local_to_utc;
+use swath_common::values::parse::WrittenTime;
 use swath_formats::InputFormat;
 #[cfg(feature = "delta")]
 use swath_storage::delta::DeltaLog;
@@ -227,12 +226,11 @@ fn may_be_directory(url: &str) -> bool {
 /// The time of a time travel, which is in `zone` unless it has an offset.
 pub fn parse_timestamp_ms(text: &str, zone: &str) -> Result<i64> {
     let parse = || {
-        let moment = Notation::default().moment(text.as_bytes(), DateOrder::Iso)?;
-        if moment.zoned {
-            return Some(moment.in_unit(TimeUnit::Nanosecond)?.div_euclid(1_000_000));
-        }
-        let local = string_to_datetime(&zone.parse::<Zone>().ok()?, &normalize_local_time(text)?);
-        Some(local.ok()?.timestamp_millis())
+        let time = WrittenTime::parse(text)?;
+        let (local, nanos) = time.local_time();
+        let in_session = |local| local_to_utc(local, TimeUnit::Second, &zone.parse().ok()?);
+        let seconds = time.zone.to_utc(local, in_session)?;
+        Some(seconds * 1_000 + nanos / 1_000_000)
     };
     parse().ok_or_else(|| {
         Error::invalid_cast(text, "TIMESTAMP")

@@ -10,7 +10,6 @@
 //! form that CSV output has, and nested values also from DuckDB's form and from JSON. So a map
 //! entry may be `key=value` or `key: value`.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
@@ -33,15 +32,11 @@ use swath_common::values::blob_text::unescape_bytes;
 use swath_common::values::nested::NestedParser;
 use swath_common::values::parse::parse_interval;
 use swath_common::values::postgres::parse_bytea;
-use swath_common::zone::{TABLES_END, has_time_outside};
 
 use super::decimal_text::cast_strings;
 use super::implicit::Mode;
-use super::{exact_values, number_text, timestamp_range};
-use crate::datetime::{
-    cast_iso_strings, date_of, instant_in_zone, start_of_day, time_of, timestamp_of,
-    with_late_offsets,
-};
+use super::{exact_values, number_text, time_text, timestamp_range};
+use crate::datetime::start_of_day;
 
 /// The name of the function that [`call`] uses for CAST.
 pub const CAST: &str = "swath_cast";
@@ -253,13 +248,9 @@ impl Caster {
                 self.check_reals(reals, || self.cast(values, &DataType::Float64))
             }
             _ if target.is_floating() => self.retry_rejected(values, target, number_text::as_float),
-            DataType::Timestamp(_, Some(zone)) => {
-                let times = self.parse_instants(values, target, zone);
-                timestamp_range::check_cast(values, target, times)
+            DataType::Date32 | DataType::Time64(_) | DataType::Timestamp(..) => {
+                timestamp_range::check_cast(values, target, self.parse_times(values, target))
             }
-            DataType::Timestamp(_, None) => self.normalize_all(values, target, timestamp_of),
-            DataType::Date32 => self.normalize_all(values, target, date_of),
-            DataType::Time64(_) => self.normalize_all(values, target, time_of),
             DataType::Interval(IntervalUnit::MonthDayNano) => self.parse_intervals(&views(values)?),
             _ if self.notation == Notation::Bytea && target.is_binary() => {
                 self.arrow_cast(&self.parse_byteas(&views(values)?)?, target)
@@ -327,30 +318,17 @@ impl Caster {
         Ok(result)
     }
 
-    fn parse_instants(self, values: &ArrayRef, target: &DataType, zone: &str) -> Result<ArrayRef> {
-        let parse = |strings: &ArrayRef| {
-            self.retry_rejected(strings, target, |text| instant_in_zone(text, zone))
-        };
-        let times = parse(values)?;
-        match has_time_outside(&times, ..TABLES_END) {
-            true => parse(&with_late_offsets(values, zone)?),
-            false => Ok(times),
-        }
-    }
-
-    /// Rewrites every string before Arrow casts it, because Arrow would misread some.
-    fn normalize_all(
-        self,
-        values: &ArrayRef,
-        target: &DataType,
-        normalize: fn(&str) -> Cow<'_, str>,
-    ) -> Result<ArrayRef> {
+    fn parse_times(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
         let strings = views(values)?;
-        if let Some(times) = cast_iso_strings(&strings, target) {
+        let times = time_text::parse(&strings, target)?;
+        if self.is_try || times.null_count() == strings.null_count() {
             return Ok(times);
         }
-        let strings: StringViewArray = strings.iter().map(|text| text.map(normalize)).collect();
-        self.arrow_cast(&strings, target)
+        let rejected = (0..strings.len()).find(|&row| strings.is_valid(row) && times.is_null(row));
+        let rejected = strings.slice(rejected.unwrap_or(0), 1);
+        // The error of a literal comes from Arrow, and that of a column must have the same words.
+        self.arrow_cast(&rejected, target)?;
+        Err(Error::invalid_cast_with_hints(rejected.value(0), &sql_type_name(target)).into())
     }
 
     /// The outcome for a string that is not a value of the type: NULL or an error.

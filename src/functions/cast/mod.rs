@@ -14,4 +14,5 @@ pub mod nested_to_string;
 pub mod number_text;
 pub mod opaque;
 pub mod table;
+mod time_text;
 pub(crate) mod timestamp_range;

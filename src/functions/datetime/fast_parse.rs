@@ -1,18 +1,11 @@
-//! Parsers for the common forms of dates and timestamps, which read bytes directly into fields.
+//! A parser for the common formats of `strptime`, which reads bytes directly into fields.
 //!
-//! They accept a subset of what chrono and Arrow do, with the same values. `None` never means that
-//! a string is invalid, only that the general parser must decide.
-
-use std::sync::Arc;
+//! It accepts a subset of what chrono does, with the same values. `None` never means that a string
+//! is invalid, only that the general parser must decide.
 
 use chrono::format::{Fixed, Item, Numeric};
-use datafusion::arrow::array::{
-    Array, ArrayRef, Date32Array, StringViewArray, TimestampMicrosecondArray,
-};
-use datafusion::arrow::datatypes::DataType;
-use swath_common::calendar::{SECONDS_PER_DAY, seconds_from_fields};
+use swath_common::calendar::seconds_from_fields;
 
-use super::TIMESTAMP;
 use super::to_char::MONTHS;
 
 const MICROS_PER_SECOND: i64 = 1_000_000;
@@ -152,47 +145,9 @@ fn read_digits(digits: &[u8]) -> Option<u32> {
     Some(number)
 }
 
-/// Microseconds since 1970 of `2024-01-31`, `2024-01-31 10:00:00` or `2024-01-31T10:00:00.5Z`.
-fn parse_iso(text: &[u8]) -> Option<i64> {
-    let [_, _, _, _, b'-', _, _, b'-', _, _, clock @ ..] = text else { return None };
-    let pair = |start: usize| read_digits(&text[start..start + 2]);
-    let (hour, minute, second, micros) = match clock {
-        [] => (0, 0, 0, 0),
-        [b' ' | b'T', _, _, b':', _, _, b':', _, _, rest @ ..] => {
-            let (micros, _) = read_field(rest, Notation::Fraction)
-                .filter(|(_, len)| matches!(&rest[*len..], [] | [b'Z']))?;
-            (pair(11)?, pair(14)?, pair(17)?, micros)
-        }
-        _ => return None,
-    };
-    let fields = [read_digits(&text[..4])?, pair(5)?, pair(8)?, hour, minute, second];
-    Some(seconds_from_fields(fields)? * MICROS_PER_SECOND + i64::from(micros))
-}
-
-/// Casts strings to DATE or TIMESTAMP, if all of them are in ISO 8601 form without an offset.
-pub(crate) fn cast_iso_strings(strings: &StringViewArray, target: &DataType) -> Option<ArrayRef> {
-    if ![TIMESTAMP, DataType::Date32].contains(target) {
-        return None;
-    }
-    let mut micros = Vec::with_capacity(strings.len());
-    for text in strings {
-        micros.push(text.map_or(Some(0), |text| parse_iso(text.as_bytes()))?);
-    }
-    let times = TimestampMicrosecondArray::new(micros.into(), strings.nulls().cloned());
-    if *target == TIMESTAMP {
-        return Some(Arc::new(times));
-    }
-    let dates: Date32Array =
-        times.unary(|time| time.div_euclid(SECONDS_PER_DAY * MICROS_PER_SECOND) as i32);
-    Some(Arc::new(dates))
-}
-
 #[cfg(test)]
 mod tests {
-    use datafusion::arrow::compute::cast;
-
     use super::super::format::Format;
-    use super::*;
 
     /// A string with each of its characters removed or replaced.
     fn variants(text: &str) -> Vec<String> {
@@ -217,20 +172,6 @@ mod tests {
             for text in variants(text) {
                 let time = simple.parse(text.as_bytes());
                 assert!(time.is_none() || time == general.parse(&text), "{text}");
-            }
-        }
-    }
-
-    #[test]
-    fn iso_strings_agree_with_arrow() {
-        for text in ["2024-02-29", "1969-12-31 23:50:50", "1000-01-01T00:00:00.123456Z"] {
-            assert!(parse_iso(text.as_bytes()).is_some(), "{text}");
-            for text in variants(text) {
-                let strings = StringViewArray::from(vec![Some(text.as_str()), None]);
-                for target in [TIMESTAMP, DataType::Date32] {
-                    let times = cast_iso_strings(&strings, &target);
-                    assert!(times.is_none() || times == cast(&strings, &target).ok(), "{text}");
-                }
             }
         }
     }

@@ -30,7 +30,6 @@ use swath_common::error::{Detail, Error, ErrorCode};
 use swath_common::time_zone::UTC;
 use swath_common::zone::{TABLES_END, has_time_outside};
 
-use super::normalize::{normalize_instants, with_late_offsets};
 use super::units::{has_nanos, in_micros};
 use crate::cast::from_string::cast_array;
 use crate::cast::timestamp_range::find_far_timestamp;
@@ -101,6 +100,12 @@ impl ToTimestamp {
             DataType::Timestamp(unit, _) => *unit,
             _ => TimeUnit::Second,
         };
+        if let [strings] = &args.args[..]
+            && strings.data_type().is_string()
+        {
+            return cast_strings(&strings.to_array(args.number_rows)?, &args, unit)
+                .map(ColumnarValue::Array);
+        }
         if unit < TimeUnit::Nanosecond
             && args.args.first().is_some_and(|times| times.data_type().is_string())
         {
@@ -129,12 +134,10 @@ impl ToTimestamp {
         }
     }
 
-    /// Converts values of which DataFusion has rejected one, if a cast accepts it.
-    fn convert_rejected(&self, given: ScalarFunctionArgs) -> Result<ArrayRef> {
-        let mut args = given.clone();
-        rewrite_strings(&mut args, |strings, zone| normalize_instants(strings, zone, &|_| true))?;
+    /// Converts values of which DataFusion has rejected one, which its zone may skip or repeat.
+    fn convert_rejected(&self, args: ScalarFunctionArgs) -> Result<ArrayRef> {
         self.convert_through_utc(args.clone()).map_err(|error| {
-            match [given, args].iter().find_map(|it| find_far_value(&it.args).ok().flatten()) {
+            match find_far_value(&args.args).ok().flatten() {
                 Some(far) => Error::far_timestamp(&far)
                     .hint("for other years, cast to TIMESTAMPTZ or use strptime")
                     .into(),
@@ -146,8 +149,7 @@ impl ToTimestamp {
     /// Converts values for which DataFusion has no correct offset: times after 2099, and local times
     /// that a zone skips or repeats. Those whose instant depends on the session time zone are read
     /// as local times in UTC, and then get the offset of that zone.
-    fn convert_through_utc(&self, mut args: ScalarFunctionArgs) -> Result<ArrayRef> {
-        rewrite_strings(&mut args, with_late_offsets)?;
+    fn convert_through_utc(&self, args: ScalarFunctionArgs) -> Result<ArrayRef> {
         let zone = session_zone(&args.config_options);
         let ticks_at = |offset: &str| -> Result<(ArrayRef, DataType)> {
             let mut args = args.clone();
@@ -184,33 +186,33 @@ fn parse_and_truncate(mut args: ScalarFunctionArgs, unit: TimeUnit) -> Result<Ar
 
 /// Parses strings of which some are outside the range of nanoseconds. `None` if one has no format.
 fn parse_far(args: &ScalarFunctionArgs, unit: TimeUnit) -> Option<Result<ArrayRef>> {
-    let mut strings = args.args[0].to_array(args.number_rows).ok()?;
-    if args.args.len() > 1 {
-        let given = [&[ColumnarValue::Array(strings)], &args.args[1..]].concat();
-        let given = as_string_arrays(&given).ok()?;
-        let as_iso = |row: usize, text: &str| {
-            let mut formats = given[1..].iter().map(|formats| formats.as_string_view().value(row));
-            let (format, parsed) = formats.find_map(|it| Some((it, parse_fields(text, it)?)))?;
-            match parsed.to_datetime() {
-                Ok(instant) => Some(instant.to_rfc3339()),
-                // The fields lack the name of the zone.
-                Err(_) if format.contains("%Z") => None,
-                Err(_) => {
-                    let time = parsed.to_naive_time().unwrap_or_default();
-                    Some(parsed.to_naive_date().ok()?.and_time(time).to_string())
-                }
+    let strings = args.args[0].to_array(args.number_rows).ok()?;
+    let given = [&[ColumnarValue::Array(strings)], &args.args[1..]].concat();
+    let given = as_string_arrays(&given).ok()?;
+    let as_iso = |row: usize, text: &str| {
+        let mut formats = given[1..].iter().map(|formats| formats.as_string_view().value(row));
+        let (format, parsed) = formats.find_map(|it| Some((it, parse_fields(text, it)?)))?;
+        match parsed.to_datetime() {
+            Ok(instant) => Some(instant.to_rfc3339()),
+            // The fields lack the name of the zone.
+            Err(_) if format.contains("%Z") => None,
+            Err(_) => {
+                let time = parsed.to_naive_time().unwrap_or_default();
+                Some(parsed.to_naive_date().ok()?.and_time(time).to_string())
             }
-        };
-        let rows = given[0].as_string_view().iter().enumerate();
-        let iso: StringArray = rows.map(|(row, text)| as_iso(row, text?)).collect();
-        if iso.null_count() > given[0].null_count() {
-            return None;
         }
-        strings = Arc::new(iso);
-    }
+    };
+    let rows = given[0].as_string_view().iter().enumerate();
+    let iso: ArrayRef =
+        Arc::new(StringArray::from_iter(rows.map(|(row, text)| as_iso(row, text?))));
+    (iso.null_count() == given[0].null_count()).then(|| cast_strings(&iso, args, unit))
+}
+
+/// The result of a call for strings without a format.
+fn cast_strings(strings: &ArrayRef, args: &ScalarFunctionArgs, unit: TimeUnit) -> Result<ArrayRef> {
     let instants = DataType::Timestamp(unit, Some(session_zone(&args.config_options).into()));
-    let times = cast_array(&strings, &instants, false);
-    Some(times.and_then(|times| Ok(cast(&cast(&times, &DataType::Int64)?, args.return_type())?)))
+    let times = cast_array(strings, &instants, false)?;
+    Ok(cast(&cast(&times, &DataType::Int64)?, args.return_type())?)
 }
 
 /// Seconds that are in range as a count of microseconds, to the nearest one.
@@ -227,20 +229,6 @@ fn to_micros(seconds: &ArrayRef) -> Result<ArrayRef> {
 
 fn session_zone(config: &ConfigOptions) -> &str {
     config.execution.time_zone.as_deref().unwrap_or(UTC)
-}
-
-/// Rewrites strings that come without a format, given the session time zone.
-fn rewrite_strings(
-    args: &mut ScalarFunctionArgs,
-    rewrite: fn(&ArrayRef, &str) -> Result<ArrayRef>,
-) -> Result<()> {
-    if let [strings] = &mut args.args[..]
-        && strings.data_type().is_string()
-    {
-        let given = strings.to_array(args.number_rows)?;
-        *strings = ColumnarValue::Array(rewrite(&given, session_zone(&args.config_options))?);
-    }
-    Ok(())
 }
 
 /// The result of one of the functions as timestamps; `to_unixtime` returns seconds.

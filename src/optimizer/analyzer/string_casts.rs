@@ -14,8 +14,7 @@ use swath_functions::cast::from_string;
 use swath_functions::cast::implicit::Mode;
 use swath_functions::cast::nested_to_string::{self, has_custom_format};
 use swath_functions::cast::table::{TypeClass, intermediate_type};
-use swath_functions::datetime;
-use swath_functions::datetime::units::{has_nanos, is_coarse};
+use swath_functions::datetime::units::{has_nanos, in_micros, is_coarse, is_far};
 
 use super::clamp_timestamps::clamp_operand;
 use crate::rule::ExprRule;
@@ -157,17 +156,13 @@ fn rewrite_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> 
     let Some((inner, target)) = cast_parts(&mut expr) else { return Ok(Transformed::no(expr)) };
     let is_time =
         matches!(target, DataType::Timestamp(..) | DataType::Date32 | DataType::Time64(_));
-    if is_time && let Some(text) = string_literal(inner) {
+    if is_time
+        && has_nanos(target)
+        && let Some(text) = string_literal(inner).filter(|text| is_far(text))
+        && let Some(far) = from_string::cast_constant(&text.into(), &in_micros(target))
+    {
         // The cast stays, because `clamp_timestamps` looks for it.
-        let normalized = match target {
-            DataType::Timestamp(_, Some(zone)) => {
-                datetime::instant_in_zone(text, zone).unwrap_or_else(|| text.to_string())
-            }
-            DataType::Timestamp(_, None) => datetime::timestamp_of(text).into_owned(),
-            DataType::Date32 => datetime::date_of(text).into_owned(),
-            _ => datetime::time_of(text).into_owned(),
-        };
-        *inner = lit(normalized);
+        *inner = lit(far);
         return Ok(Transformed::yes(expr));
     }
     if (is_time || *target == INTERVAL)

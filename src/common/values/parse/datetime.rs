@@ -4,13 +4,16 @@
 //! A timestamp with an offset is converted to UTC. A value that would lose its time of day or
 //! fractional digits in the target type is rejected.
 
+use chrono::NaiveDate;
 use chrono::format::{Parsed, StrftimeItems};
-use chrono::{DateTime, NaiveDate};
 use datafusion::arrow::datatypes::TimeUnit;
 use serde::{Deserialize, Serialize};
 
 use super::digits;
 use super::month_names::NamedDate;
+
+pub(super) const NANOS_PER_SECOND: i64 = 1_000_000_000;
+const FRACTION_DIGITS_MAX: usize = 9;
 
 /// The order of day, month and year in a date.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Hash, Serialize, Deserialize)]
@@ -84,7 +87,7 @@ fn named_date(text: &[u8], order: DateOrder) -> Option<NamedDate> {
 }
 
 #[inline(always)]
-fn date_prefix(text: &[u8], order: DateOrder) -> Option<(i32, &[u8])> {
+pub(super) fn date_prefix(text: &[u8], order: DateOrder) -> Option<(i32, &[u8])> {
     if order == DateOrder::Iso
         && let Some(found) = iso_prefix(text)
     {
@@ -228,22 +231,6 @@ pub(super) fn parse_timestamp(text: &[u8], order: DateOrder) -> Option<Moment> {
     Some(Moment::new(days, time_of_day, fraction_digits, offset_seconds))
 }
 
-/// Normalizes `2024/1/5 9:30+02` to its local time `2024-01-05 09:30:00`. `None` if the string is
-/// not a date or a timestamp.
-pub fn normalize_local_time(text: &str) -> Option<String> {
-    let (days, rest) = date_prefix(text.as_bytes(), DateOrder::Iso)?;
-    let (time_of_day, rest) = match rest.strip_prefix(b"T").or_else(|| rest.strip_prefix(b" ")) {
-        Some(rest) => time_prefix(rest).map(|(time_of_day, _, rest)| (time_of_day, rest))?,
-        None => (0, rest),
-    };
-    if !rest.is_empty() {
-        parse_offset(rest)?;
-    }
-    let midnight = DateTime::from_timestamp(i64::from(days) * 86_400, 0)?;
-    let time = midnight + chrono::TimeDelta::nanoseconds(time_of_day);
-    Some(time.format("%Y-%m-%d %H:%M:%S%.f").to_string())
-}
-
 /// A time of day in nanoseconds: `9:30`, `23:59:59.999`, `3:04 PM`.
 pub fn parse_time(text: &[u8]) -> Option<i64> {
     let (time_of_day, _, rest) = time_prefix(text)?;
@@ -251,39 +238,74 @@ pub fn parse_time(text: &[u8]) -> Option<i64> {
 }
 
 /// Parses a time of day. Returns its nanoseconds, the number of fractional digits, and the rest.
+#[inline]
 pub(super) fn time_prefix(text: &[u8]) -> Option<(i64, u32, &[u8])> {
+    let (clock, rest) = clock_prefix(text)?;
+    let is_valid = clock.hour < 24 && clock.minute < 60 && clock.second < 60;
+    (is_valid && clock.is_padded && clock.fraction_digits <= FRACTION_DIGITS_MAX)
+        .then(|| (clock.nanos(), clock.fraction_digits as u32, rest))
+}
+
+/// The fields of a time of day, whose ranges are not checked yet.
+#[derive(Clone, Copy)]
+pub(super) struct Clock {
+    pub(super) hour: u32,
+    pub(super) minute: u32,
+    pub(super) second: u32,
+    fraction_nanos: u32,
+    fraction_digits: usize,
+    /// Whether its minutes and seconds have two digits.
+    is_padded: bool,
+}
+
+impl Clock {
+    pub(super) fn new(hour: u32, minute: u32, second: u32) -> Self {
+        Clock { hour, minute, second, fraction_nanos: 0, fraction_digits: 0, is_padded: true }
+    }
+
+    #[inline(always)]
+    pub(super) fn nanos(self) -> i64 {
+        let seconds = self.hour * 3600 + self.minute * 60 + self.second;
+        i64::from(seconds) * NANOS_PER_SECOND + i64::from(self.fraction_nanos)
+    }
+}
+
+#[inline(always)]
+pub(super) fn clock_prefix(text: &[u8]) -> Option<(Clock, &[u8])> {
     // The fast path for `HH:MM:SS`.
     if let &[h1, h2, b':', m1, m2, b':', s1, s2] = text
-        && let Some([_, hour @ ..24, minute @ ..60, second @ ..60]) =
-            digits::pairs([b'0', b'0', h1, h2, m1, m2, s1, s2])
+        && let Some([_, hour, minute, second]) = digits::pairs([b'0', b'0', h1, h2, m1, m2, s1, s2])
     {
-        return Some((i64::from(hour * 3600 + minute * 60 + second) * 1_000_000_000, 0, &[]));
+        return Some((Clock::new(hour, minute, second), &[]));
     }
-    let (hours, rest) = number_prefix(text, 2)?;
+    any_clock_prefix(text)
+}
+
+fn any_clock_prefix(text: &[u8]) -> Option<(Clock, &[u8])> {
+    let ((hour, _), rest) = number_prefix(text, 2)?;
     let (minutes, rest) = number_prefix(rest.strip_prefix(b":")?, 2)?;
-    let (seconds, rest) = match rest.strip_prefix(b":") {
+    let (seconds, mut rest) = match rest.strip_prefix(b":") {
         Some(rest) => number_prefix(rest, 2)?,
         // `1:23.456` is a lap time, not a time of day.
         None if rest.starts_with(b".") => return None,
         None => ((0, 2), rest),
     };
-    let (fraction, fraction_digits, rest) = match rest.strip_prefix(b".") {
-        Some(rest) => {
-            let ((number, digits), rest) = number_prefix(rest, 9)?;
-            (i64::from(number) * 10_i64.pow(9 - digits as u32), digits as u32, rest)
-        }
-        None => (0, 0, rest),
-    };
-    let (hour, rest) = match parse_am_pm(rest) {
-        Some((half, rest)) if (1..=12).contains(&hours.0) => (hours.0 % 12 + 12 * half, rest),
-        Some(_) => return None,
-        None => (hours.0, rest),
-    };
-    if hour > 23 || minutes.0 > 59 || seconds.0 > 59 || minutes.1 != 2 || seconds.1 != 2 {
-        return None;
+    let is_padded = minutes.1 == 2 && seconds.1 == 2;
+    let mut clock = Clock { is_padded, ..Clock::new(hour, minutes.0, seconds.0) };
+    if let Some(fraction) = rest.strip_prefix(b".") {
+        clock.fraction_digits = fraction.iter().take_while(|byte| byte.is_ascii_digit()).count();
+        let kept = &fraction[..clock.fraction_digits.min(FRACTION_DIGITS_MAX)];
+        let ((number, len), _) = number_prefix(kept, FRACTION_DIGITS_MAX)?;
+        clock.fraction_nanos = number * 10_u32.pow((FRACTION_DIGITS_MAX - len) as u32);
+        rest = &fraction[clock.fraction_digits..];
     }
-    let time_of_day = i64::from(hour * 3600 + minutes.0 * 60 + seconds.0);
-    Some((time_of_day * 1_000_000_000 + fraction, fraction_digits, rest))
+    match parse_am_pm(rest) {
+        Some((half, rest)) if (1..=12).contains(&hour) => {
+            Some((Clock { hour: hour % 12 + 12 * half, ..clock }, rest))
+        }
+        Some(_) => None,
+        None => Some((clock, rest)),
+    }
 }
 
 /// Parses ` AM` as 0 and ` PM` as 1. Also returns the rest.
@@ -292,6 +314,8 @@ fn parse_am_pm(text: &[u8]) -> Option<(u32, &[u8])> {
         return None;
     };
     match half {
+        // This is the start of a zone such as `America/Denver`.
+        _ if rest.first() == Some(&b'e') => None,
         b'A' | b'a' => Some((0, rest)),
         b'P' | b'p' => Some((1, rest)),
         _ => None,

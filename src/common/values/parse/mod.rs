@@ -17,6 +17,7 @@ mod null_words;
 mod number;
 mod signed_number;
 mod spelling;
+mod written_time;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -26,8 +27,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::date_formats::{format_option, format_options};
 pub use self::datetime::{
-    DateOrder, Moment, fits_short_year_first, format_has_offset, normalize_local_time, parse_date,
-    parse_fields, parse_time,
+    DateOrder, Moment, fits_short_year_first, format_has_offset, parse_date, parse_fields,
+    parse_time,
 };
 use self::datetime::{formatted_date, formatted_moment, parse_timestamp};
 pub use self::formatted_number::{Features, FormattedNumber, NumberFormat};
@@ -41,6 +42,9 @@ pub use self::number::{
 };
 pub use self::signed_number::SignedNumber;
 pub use self::spelling::{Spelling, SpellingRule};
+pub use self::written_time::{
+    WrittenTime, WrittenZone, parse_written_date, parse_written_time_of_day,
+};
 use crate::logical_type::LogicalType;
 
 /// A DOUBLE never preserves more significant digits than this.
