@@ -16,7 +16,7 @@ use super::layout_cache::{Digest, Key, Value, digest};
 /// Must be increased when a cached layout changes, because its encoding is not self-describing. It
 /// must also be increased when type inference or the wording of a cached note changes, because an
 /// entry holds the inferred types and the finished notes.
-const LAYOUTS_VERSION: u32 = 23;
+const LAYOUTS_VERSION: u32 = 24;
 /// The size limit of all entries together.
 const LEN_MAX_BYTES: u64 = 256 * 1024 * 1024;
 

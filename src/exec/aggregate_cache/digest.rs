@@ -24,7 +24,7 @@ use crate::expr::is_wrapper;
 
 /// Increment this when the same plan over the same files may give other rows, or when the
 /// serialized form of our aggregate states changes.
-const RESULTS_VERSION: u32 = 14;
+const RESULTS_VERSION: u32 = 15;
 
 /// The settings that change only how fast a statement runs, or whether it may run. The defaults of
 /// some follow from the number of threads and the memory limit.
