@@ -161,8 +161,8 @@ fn rewrite_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> 
         && let Some(text) = string_literal(inner).filter(|text| is_far(text))
         && let Some(far) = from_string::cast_constant(&text.into(), &in_micros(target))
     {
-        // The cast stays, because `clamp_timestamps` looks for it.
-        *inner = lit(far);
+        // The cast stays, because `clamp_timestamps` looks for it. Its error shows this string.
+        *inner = lit(far.cast_to(&DataType::Utf8)?);
         return Ok(Transformed::yes(expr));
     }
     if (is_time || *target == INTERVAL)
