@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use swath_common::error::{Error, ErrorCode, ErrorKind, Place, Result};
+use swath_common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
 use swath_common::loaded_file::LoadState;
 use swath_common::notes::Notes;
 use swath_dataset::Dataset;
@@ -208,7 +208,8 @@ impl Loader {
     }
 
     /// Plans the query over the new files, for a target with these columns. It is planned again if
-    /// it selects files that turn out not to be new. There is no plan if no file is left to load.
+    /// it selects files that turn out not to be new, or has a need. There is no plan if no file is
+    /// left to load.
     pub(super) async fn plan<'a, T>(
         mut self,
         planner: &mut Planner<'a>,
@@ -224,6 +225,12 @@ impl Loader {
         while self.has_candidates() {
             let query = self.to_query(planner, Arc::clone(&columns));
             let plan = make_plan(planner, Arc::clone(&query)).await;
+            // Another attempt would list the source and read the record again, which is most of
+            // the time of a small load.
+            if plan.as_ref().is_err_and(|error| error.has_detail(&Detail::Unplanned)) {
+                planner.executor.notes.restore(&checkpoint);
+                continue;
+            }
             self.selection = query.selection.lock().clone();
             let plan = plan.map_err(|error| self.name_files(error))?;
             let are_new;
