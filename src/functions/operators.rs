@@ -129,8 +129,12 @@ impl ExprPlanner for OperatorPlanner {
             && is_coarse_time(&right)
             && expr.left.get_type(schema).is_ok_and(|left| left == DataType::Date32)
         {
-            let right = cast(expr.right, INTERVAL);
-            return self.plan_binary_op(RawBinaryExpr { right, ..expr }, schema);
+            let op = if expr.op == BinaryOperator::Plus { Operator::Plus } else { Operator::Minus };
+            let midnight = cast(expr.left, DataType::Timestamp(TimeUnit::Microsecond, None));
+            let time = cast(expr.right, DataType::Time64(TimeUnit::Microsecond));
+            let elapsed =
+                cast(cast(time, DataType::Int64), DataType::Duration(TimeUnit::Microsecond));
+            return Ok(PlannerResult::Planned(binary_expr(midnight, op, elapsed)));
         }
         if expr.op == BinaryOperator::Plus
             && right == DataType::Date32
