@@ -2,6 +2,7 @@
 //!
 //! Both compute with whole microseconds, so they are exact over any distance.
 
+use std::ops::Range;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use datafusion::arrow::compute::{cast, try_binary};
 use datafusion::arrow::datatypes::{DataType, Int64Type, TimeUnit};
 use datafusion::common::{DataFusionError, Result, internal_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarUDF};
+use swath_common::calendar::civil_from_days;
 use swath_common::error::{Error, ErrorCode};
 use swath_common::sql_type::sql_type_name;
 use swath_common::time_zone::{is_utc, ticks_per_second, utc_to_local};
@@ -20,6 +22,9 @@ use super::parts::unit_of_date_part;
 use super::{MICROS_PER_DAY, not_a_time};
 use crate::errors::{quote_value, wrong_argument_type};
 use crate::polymorphic_function::{Call, polymorphic_udf};
+
+/// The days of the years 1 to 9999 since 1970, in which `civil_from_days` is right.
+const CALENDAR_DAYS: Range<i64> = -719_162..2_932_897;
 
 /// The internal name of `date_diff(part, start, end)`.
 pub const DATE_DIFF: &str = "swath_date_diff";
@@ -139,6 +144,17 @@ impl Moment<'_> {
         NaiveDate::from_epoch_days(self.epoch_day()?.try_into().ok()?)
     }
 
+    /// The months since the start of the year 0.
+    #[inline(always)]
+    fn month_number(self) -> Option<i64> {
+        let day = self.epoch_day()?;
+        if !CALENDAR_DAYS.contains(&day) {
+            return self.date().map(month_number);
+        }
+        let (year, month, _) = civil_from_days(day as i32);
+        Some(i64::from(year * 12 + month - 1))
+    }
+
     /// The instant at which its local hour, or another unit of this length, starts.
     fn truncated(self, length: i64) -> Option<i64> {
         self.micros.checked_sub(self.local_micros()?.rem_euclid(length))
@@ -146,17 +162,24 @@ impl Moment<'_> {
 }
 
 /// What `date_diff` counts. `None` if a value is out of range.
+#[inline(always)]
 fn count_boundaries(unit: Unit, start: Moment<'_>, end: Moment<'_>) -> Option<i64> {
-    let by_calendar =
-        |number: &dyn Fn(NaiveDate) -> i64| Some(number(end.date()?) - number(start.date()?));
+    let month = Moment::month_number;
+    let year = |moment| Some(month(moment)?.div_euclid(12));
+    let iso_year = |moment: Moment<'_>| Some(i64::from(moment.date()?.iso_week().year()));
     match unit {
         Unit::Micros(length) => {
             Some(end.truncated(length)?.checked_sub(start.truncated(length)?)? / length)
         }
         Unit::Days(length) => Some((end.epoch_day()? - start.epoch_day()?) / length),
-        Unit::Months(length) => by_calendar(&|date| month_number(date).div_euclid(length)),
-        Unit::Years(length) => by_calendar(&|date| i64::from(date.year()) / length),
-        Unit::IsoYear => by_calendar(&|date| date.iso_week().year().into()),
+        // A division by a variable takes longer than all the rest.
+        Unit::Months(1) => Some(month(end)? - month(start)?),
+        Unit::Years(1) => Some(year(end)? - year(start)?),
+        Unit::Months(length) => {
+            Some(month(end)?.div_euclid(length) - month(start)?.div_euclid(length))
+        }
+        Unit::Years(length) => Some(year(end)? / length - year(start)? / length),
+        Unit::IsoYear => Some(iso_year(end)? - iso_year(start)?),
     }
 }
 

@@ -252,60 +252,84 @@ pub(super) struct Clock {
     pub(super) hour: u32,
     pub(super) minute: u32,
     pub(super) second: u32,
-    fraction_nanos: u32,
+    pub(super) fraction_nanos: u32,
     fraction_digits: usize,
     /// Whether its minutes and seconds have two digits.
     is_padded: bool,
 }
 
 impl Clock {
+    #[inline(always)]
     pub(super) fn new(hour: u32, minute: u32, second: u32) -> Self {
         Clock { hour, minute, second, fraction_nanos: 0, fraction_digits: 0, is_padded: true }
     }
 
     #[inline(always)]
+    pub(super) fn seconds(self) -> i64 {
+        i64::from(self.hour * 3600 + self.minute * 60 + self.second)
+    }
+
+    #[inline(always)]
     pub(super) fn nanos(self) -> i64 {
-        let seconds = self.hour * 3600 + self.minute * 60 + self.second;
-        i64::from(seconds) * NANOS_PER_SECOND + i64::from(self.fraction_nanos)
+        self.seconds() * NANOS_PER_SECOND + i64::from(self.fraction_nanos)
     }
 }
 
 #[inline(always)]
 pub(super) fn clock_prefix(text: &[u8]) -> Option<(Clock, &[u8])> {
-    // The fast path for `HH:MM:SS`.
-    if let &[h1, h2, b':', m1, m2, b':', s1, s2] = text
-        && let Some([_, hour, minute, second]) = digits::pairs([b'0', b'0', h1, h2, m1, m2, s1, s2])
-    {
-        return Some((Clock::new(hour, minute, second), &[]));
+    let (mut clock, mut rest) = padded_clock_prefix(text).or_else(|| any_clock_prefix(text))?;
+    if let [b'.', fraction @ ..] = rest {
+        (clock.fraction_nanos, clock.fraction_digits) = fraction_prefix(fraction)?;
+        rest = &fraction[clock.fraction_digits..];
     }
-    any_clock_prefix(text)
+    if rest.is_empty() {
+        return Some((clock, rest));
+    }
+    match parse_am_pm(rest) {
+        Some((half, rest)) if (1..=12).contains(&clock.hour) => {
+            Some((Clock { hour: clock.hour % 12 + 12 * half, ..clock }, rest))
+        }
+        Some(_) => None,
+        None => Some((clock, rest)),
+    }
+}
+
+/// The fast path for `HH:MM:SS`. Also returns the rest.
+#[inline(always)]
+fn padded_clock_prefix(text: &[u8]) -> Option<(Clock, &[u8])> {
+    let (&[h1, h2, b':', m1, m2, b':', s1, s2], rest) = text.split_first_chunk()? else {
+        return None;
+    };
+    let [_, hour, minute, second] = digits::pairs([b'0', b'0', h1, h2, m1, m2, s1, s2])?;
+    let is_complete = !rest.first().is_some_and(u8::is_ascii_digit);
+    is_complete.then_some((Clock::new(hour, minute, second), rest))
 }
 
 fn any_clock_prefix(text: &[u8]) -> Option<(Clock, &[u8])> {
     let ((hour, _), rest) = number_prefix(text, 2)?;
     let (minutes, rest) = number_prefix(rest.strip_prefix(b":")?, 2)?;
-    let (seconds, mut rest) = match rest.strip_prefix(b":") {
+    let (seconds, rest) = match rest.strip_prefix(b":") {
         Some(rest) => number_prefix(rest, 2)?,
         // `1:23.456` is a lap time, not a time of day.
         None if rest.starts_with(b".") => return None,
         None => ((0, 2), rest),
     };
     let is_padded = minutes.1 == 2 && seconds.1 == 2;
-    let mut clock = Clock { is_padded, ..Clock::new(hour, minutes.0, seconds.0) };
-    if let Some(fraction) = rest.strip_prefix(b".") {
-        clock.fraction_digits = fraction.iter().take_while(|byte| byte.is_ascii_digit()).count();
-        let kept = &fraction[..clock.fraction_digits.min(FRACTION_DIGITS_MAX)];
-        let ((number, len), _) = number_prefix(kept, FRACTION_DIGITS_MAX)?;
-        clock.fraction_nanos = number * 10_u32.pow((FRACTION_DIGITS_MAX - len) as u32);
-        rest = &fraction[clock.fraction_digits..];
+    Some((Clock { is_padded, ..Clock::new(hour, minutes.0, seconds.0) }, rest))
+}
+
+/// The nanoseconds that the digits after a decimal point stand for, and the count of those digits.
+#[inline(always)]
+fn fraction_prefix(text: &[u8]) -> Option<(u32, usize)> {
+    const PLACE_VALUES: [u32; FRACTION_DIGITS_MAX] =
+        [100_000_000, 10_000_000, 1_000_000, 100_000, 10_000, 1_000, 100, 10, 1];
+    let mut nanos = 0;
+    let mut count = 0;
+    while let Some(digit @ b'0'..=b'9') = text.get(count) {
+        nanos += u32::from(digit - b'0') * PLACE_VALUES.get(count).unwrap_or(&0);
+        count += 1;
     }
-    match parse_am_pm(rest) {
-        Some((half, rest)) if (1..=12).contains(&hour) => {
-            Some((Clock { hour: hour % 12 + 12 * half, ..clock }, rest))
-        }
-        Some(_) => None,
-        None => Some((clock, rest)),
-    }
+    (count > 0).then_some((nanos, count))
 }
 
 /// Parses ` AM` as 0 and ` PM` as 1. Also returns the rest.

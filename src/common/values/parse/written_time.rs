@@ -18,12 +18,12 @@ use crate::zone::Zone;
 const NANOS_PER_DAY: i64 = SECONDS_PER_DAY * NANOS_PER_SECOND;
 
 /// A local date and time, and the zone that it was written with.
-#[derive(Debug, Clone, Copy)]
+#[derive(Clone, Copy)]
 pub struct WrittenTime {
     /// Since 1970-01-01.
     pub days: i32,
-    /// Since the start of that day. `24:00` is a whole day.
-    nanos: i64,
+    /// `24:00` is the end of that day.
+    clock: Clock,
     pub zone: WrittenZone,
 }
 
@@ -37,27 +37,29 @@ pub enum WrittenZone {
 
 impl WrittenTime {
     /// Parses a date, or a date with a time.
-    #[inline]
+    #[inline(always)]
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim().as_bytes();
+        let midnight = Clock::new(0, 0, 0);
         let Some((days, rest)) = date_prefix(text, DateOrder::Iso).or_else(|| spaced_date(text))
         else {
-            let epoch = WrittenTime { days: 0, nanos: 0, zone: WrittenZone::Offset(0) };
+            let epoch = WrittenTime { days: 0, clock: midnight, zone: WrittenZone::Offset(0) };
             return text.eq_ignore_ascii_case(b"epoch").then_some(epoch);
         };
-        let (nanos, rest) = match rest {
-            [b'T' | b't', time @ ..] => time_of_day(time)?,
-            [b' ', time @ ..] => time_of_day(time.trim_ascii_start())?,
-            _ => return Some(WrittenTime { days, nanos: 0, zone: parse_offset_only(rest)? }),
+        let (clock, rest) = match rest {
+            [b'T' | b't' | b' ', time @ ..] => time_of_day(time.trim_ascii_start())?,
+            _ => {
+                return Some(WrittenTime { days, clock: midnight, zone: parse_offset_only(rest)? });
+            }
         };
-        Some(WrittenTime { days, nanos, zone: parse_zone(rest)? })
+        Some(WrittenTime { days, clock, zone: parse_zone(rest)? })
     }
 
     /// The local time in whole seconds since 1970, and the nanoseconds after that.
     #[inline]
     pub fn local_time(self) -> (i64, i64) {
-        let seconds = i64::from(self.days) * SECONDS_PER_DAY + self.nanos / NANOS_PER_SECOND;
-        (seconds, self.nanos % NANOS_PER_SECOND)
+        let seconds = i64::from(self.days) * SECONDS_PER_DAY + self.clock.seconds();
+        (seconds, self.clock.fraction_nanos.into())
     }
 }
 
@@ -91,8 +93,9 @@ pub fn parse_written_date(text: &str) -> Option<i32> {
 pub fn parse_written_time_of_day(text: &str) -> Option<i64> {
     let text = text.trim();
     let nanos = match clock_prefix(text.as_bytes()) {
-        Some((clock, rest)) => parse_zone(rest).and(nanos_of(clock))?,
-        None => WrittenTime::parse(text).filter(|_| text.contains(':'))?.nanos,
+        Some((clock, rest)) => parse_zone(rest).and(check_range(clock))?.nanos(),
+        None if text.contains(':') => WrittenTime::parse(text)?.clock.nanos(),
+        None => return None,
     };
     (nanos < NANOS_PER_DAY).then_some(nanos)
 }
@@ -105,10 +108,10 @@ fn spaced_date(text: &[u8]) -> Option<(i32, &[u8])> {
     Some((days_of(year, month, day)?, rest))
 }
 
-#[inline]
-fn time_of_day(text: &[u8]) -> Option<(i64, &[u8])> {
+#[inline(always)]
+fn time_of_day(text: &[u8]) -> Option<(Clock, &[u8])> {
     let (clock, rest) = clock_prefix(text).or_else(|| compact_clock(text))?;
-    Some((nanos_of(clock)?, rest))
+    Some((check_range(clock)?, rest))
 }
 
 /// `093000`, and the rest.
@@ -118,12 +121,13 @@ fn compact_clock(text: &[u8]) -> Option<(Clock, &[u8])> {
     Some((clock, rest))
 }
 
-#[inline]
-fn nanos_of(clock: Clock) -> Option<i64> {
+#[inline(always)]
+fn check_range(clock: Clock) -> Option<Clock> {
     let is_valid = clock.hour < 24 && clock.minute < 60 && clock.second <= 60;
-    (is_valid || clock.hour == 24 && clock.nanos() == NANOS_PER_DAY).then(|| clock.nanos())
+    (is_valid || clock.hour == 24 && clock.nanos() == NANOS_PER_DAY).then_some(clock)
 }
 
+#[inline(always)]
 fn parse_offset_only(text: &[u8]) -> Option<WrittenZone> {
     if text.is_empty() {
         Some(WrittenZone::None)
@@ -132,7 +136,7 @@ fn parse_offset_only(text: &[u8]) -> Option<WrittenZone> {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn parse_zone(text: &[u8]) -> Option<WrittenZone> {
     let text = text.trim_ascii_start();
     parse_offset_only(text)
