@@ -61,7 +61,8 @@ fn nanoseconds_of_input_files_are_kept() {
 
 #[test]
 fn computed_times_have_microseconds() {
-    let (engine, directory) = (Engine::open().expect("opens"), tempfile::tempdir().expect("made"));
+    let engine = Engine::open().expect("opens");
+    let directory = tempfile::tempdir().expect("made");
     let path = directory.path().join("t.parquet");
     for value in [
         "day::TIMESTAMPTZ",

@@ -70,7 +70,7 @@ struct Group {
 type PageBuffers = Arc<Mutex<Vec<Bytes>>>;
 
 impl<W: Write + Send> ParquetWriter<W> {
-    /// Begins a file. Where `schema` has microseconds, the rows may have nanoseconds.
+    /// Begins a file.
     pub(crate) fn new(
         out: W,
         schema: &SchemaRef,

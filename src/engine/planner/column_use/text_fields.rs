@@ -256,8 +256,13 @@ impl FieldUse<'_> {
         let is_number = to.is_signed_integer()
             || matches!(to, DataType::Float32 | DataType::Float64 | DataType::Decimal128(_, 0..));
         let is_parsed = is_number
-            || matches!(to, DataType::Boolean | DataType::Date32 | DataType::Timestamp(..))
-            || matches!(to, DataType::Time64(_));
+            || matches!(
+                to,
+                DataType::Boolean
+                    | DataType::Date32
+                    | DataType::Time64(_)
+                    | DataType::Timestamp(..)
+            );
         // A long stream cannot be searched later for the position of a value that does not fit.
         let is_stream = self.column.source.dataset.files.iter().any(|file| file.source.is_stream());
         let is_useful = if field_type.is_string() {

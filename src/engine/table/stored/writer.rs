@@ -93,7 +93,8 @@ impl StoredWriter {
             let appender = match self.appender.take() {
                 Some(appender) => appender,
                 None => {
-                    let (file, options) = (self.stage_file()?, data_file_options(&self.executor));
+                    let file = self.stage_file()?;
+                    let options = data_file_options(&self.executor);
                     OutputFormat::Parquet
                         .file_writer(Box::new(file), &schema, &options)
                         .map_err(failed)?
