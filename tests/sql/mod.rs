@@ -6,6 +6,7 @@ mod comparisons;
 mod differences;
 mod distinct_aggregates;
 mod expression_bounds;
+mod fine_times;
 mod function_examples;
 mod logical_types;
 mod overflow;

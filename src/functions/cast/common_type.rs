@@ -137,6 +137,9 @@ fn common_type_with_string(other: &DataType, context: Context) -> DataType {
         (DataType::Timestamp(unit, zone), _) => {
             DataType::Timestamp(unit.max(TimeUnit::Microsecond), zone)
         }
+        (DataType::Time32(_) | DataType::Time64(_), Context::Comparison) => {
+            DataType::Time64(TimeUnit::Nanosecond)
+        }
         (DataType::Time32(_), _) => DataType::Time64(TimeUnit::Microsecond),
         (DataType::Interval(_) | DataType::Duration(_), _) => {
             DataType::Interval(IntervalUnit::MonthDayNano)

@@ -32,6 +32,9 @@ pub(super) fn check_time_parts(strings: &StringViewArray, target: &DataType) -> 
         match target {
             DataType::Date32 | DataType::Date64 if is_set(clock) => Some(("time", "TIMESTAMP")),
             DataType::Time64(_) if is_set(date) => Some(("date", "TIMESTAMP")),
+            DataType::Time64(TimeUnit::Microsecond) if nanos.is_some_and(is_set) => {
+                Some(("nanoseconds", "TIME_NS"))
+            }
             DataType::Timestamp(_, None) if is_set(zone) || zone.contains('/') => {
                 Some(("time zone", "TIMESTAMPTZ"))
             }

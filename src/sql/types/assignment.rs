@@ -234,7 +234,10 @@ fn may_change(from: &DataType, to: &DataType) -> bool {
     from != to
         && match to {
             DataType::Date32 => from.is_string() || matches!(from, DataType::Timestamp(..)),
-            DataType::Timestamp(unit, _) if from.is_string() => *unit != TimeUnit::Nanosecond,
+            DataType::Time64(unit) | DataType::Timestamp(unit, _) if from.is_string() => {
+                *unit != TimeUnit::Nanosecond
+            }
+            DataType::Time64(_) => *from == DataType::Time64(TimeUnit::Nanosecond),
             DataType::Timestamp(..) => matches!(from, DataType::Timestamp(..)),
             _ if from.is_integer() && to.is_integer() => false,
             _ => from.is_numeric() && (to.is_numeric() || *to == DataType::Boolean),
@@ -250,6 +253,7 @@ fn is_checked_element(from: &DataType, to: &DataType) -> bool {
 fn compared_type(from: &DataType, to: &DataType) -> DataType {
     match to {
         DataType::Date32 if from.is_string() => DataType::Timestamp(TimeUnit::Microsecond, None),
+        DataType::Time64(_) if from.is_string() => DataType::Time64(TimeUnit::Nanosecond),
         DataType::Timestamp(_, zone) if from.is_string() => {
             DataType::Timestamp(TimeUnit::Nanosecond, zone.clone())
         }
