@@ -79,6 +79,8 @@ fn a_time_in_microseconds_that_nanoseconds_cannot_hold() {
         let sql = "FROM read_parquet($path, types => {'v': 'TIME_NS'})";
         let sql = if name == "a.arrow" { sql.replace("parquet", "arrow") } else { sql.to_string() };
         check_error(&sql, &dir.path().join(name), "a time of day is out of range");
+        let copy = format!("COPY (FROM $path) TO '{}'", dir.path().join("a.csv").display());
+        check_error(&copy, &dir.path().join(name), "a time of day is out of range");
     }
 }
 

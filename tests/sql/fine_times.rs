@@ -19,6 +19,23 @@ fn a_string_is_compared_with_all_its_digits() {
 }
 
 #[test]
+fn a_literal_keeps_all_its_digits() {
+    let engine = Engine::open().expect("opens");
+    for (value, expected) in [
+        (format!("TIME '10:00' = '{FINE}'"), "false"),
+        (format!("TIME '10:00' < '{FINE}'"), "true"),
+        (format!("TIME '10:00' IN ('{FINE}', '11:00')"), "false"),
+        ("TIME '10:00' = '10:00:00.000000000'".to_string(), "true"),
+        (format!("coalesce(NULL::TIME, '{FINE}') = '{FINE}'::TIME_NS"), "true"),
+        (format!("TRY_CAST('{FINE}' AS TIME) = '{FINE}'::TIME_NS"), "true"),
+        ("TRY_CAST('25:00:00.000000500' AS TIME)".to_string(), "NULL"),
+    ] {
+        let answer = engine.query(&format!("SELECT {value}")).expect(&value);
+        assert_eq!(rows(&answer), [[expected]], "{value}");
+    }
+}
+
+#[test]
 fn a_string_is_not_cut_to_a_common_type() {
     let engine = Engine::open().expect("opens");
     let query = |text: &str| {

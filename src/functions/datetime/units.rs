@@ -138,14 +138,16 @@ fn has_fine_digits(value: &Expr) -> bool {
     })
 }
 
-/// The cast of a string constant to a time or a timestamp, if it has nanoseconds to keep.
+/// The cast of a string constant to a time or a timestamp, if it is valid and has nanoseconds.
 pub fn cast_fine_constant(value: &Expr, target: &DataType) -> Option<Expr> {
     let field = match target {
         _ if !has_fine_digits(value) => return None,
         DataType::Timestamp(_, zone) if extent_of(value) == Extent::Fine => {
             Field::new(FINE_LITERAL, DataType::Timestamp(Nanosecond, zone.clone()), true)
         }
-        DataType::Time64(_) => Field::new("", DataType::Time64(Nanosecond), true),
+        DataType::Time64(_) if cast_constant(value.as_literal()?, target).is_some() => {
+            Field::new("", DataType::Time64(Nanosecond), true)
+        }
         _ => return None,
     };
     Some(Expr::Cast(Cast::new_from_field(Box::new(value.clone()), Arc::new(field))))

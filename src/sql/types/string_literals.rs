@@ -9,6 +9,7 @@ use swath_functions::cast::common_type::{Context, DOUBLE_DIGITS, common_digits, 
 use swath_functions::cast::from_string::cast_constant;
 use swath_functions::cast::number_text::as_decimal;
 
+const TIME_NS: DataType = DataType::Time64(TimeUnit::Nanosecond);
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 
 /// `None` if the literal is a label among the branches, such as `'n/a'`, and no value of the other
@@ -40,6 +41,12 @@ pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Op
                     != parse(&TIMESTAMP) =>
         {
             TIMESTAMP
+        }
+        DataType::Time32(_) | DataType::Time64(_)
+            if let Some(ScalarValue::Time64Nanosecond(Some(nanos))) = parse(&TIME_NS)
+                && nanos % 1_000 != 0 =>
+        {
+            TIME_NS
         }
         _ => common_type(other, &DataType::Utf8, Context::Arguments).unwrap_or(other.clone()),
     })

@@ -17,6 +17,7 @@ use datafusion::arrow::util::display::{ArrayFormatter, DurationFormat, FormatOpt
 
 use self::digits::write_unsigned;
 use self::scalar_text::{Scalars, TimestampStyle, write_time};
+use crate::error::{Error, ErrorCode};
 use crate::units::quote_literal;
 use crate::zone::array_formatter;
 
@@ -144,7 +145,13 @@ impl<'a> Values<'a> {
         } else if let Some(bytes) = bytes_at(self.array, row) {
             bytes_text(bytes)
         } else {
-            let text = formatter.value(row).try_to_string().map_err(io::Error::other)?;
+            let text = formatter.value(row).try_to_string().map_err(|error| {
+                if !matches!(self.array.data_type(), DataType::Time32(_) | DataType::Time64(_)) {
+                    return io::Error::other(error);
+                }
+                let error = Error::data("a time of day is out of range");
+                error.with_code(ErrorCode::DatetimeOverflow).into()
+            })?;
             let is_time = matches!(
                 self.array.data_type(),
                 DataType::Timestamp(..) | DataType::Time32(_) | DataType::Time64(_)

@@ -251,7 +251,7 @@ impl Binder<'_> {
         // A cast to TIMESTAMP is the way to drop nanoseconds, because TIMESTAMP_NS keeps them.
         let keeps_nanos = type_names::has_open_precision(sql_type);
         let is_literal = kind.is_none() && matches!(sql_type, ast::DataType::Timestamp(None, _));
-        if (is_literal || keeps_nanos && !is_try)
+        if (is_literal || keeps_nanos)
             && let Some(constant) = cast_fine_constant(&value, &target)
         {
             return Ok(constant);
