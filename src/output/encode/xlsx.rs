@@ -28,6 +28,8 @@ const DIGITS_MAX: usize = 15;
 /// The serial numbers of 1900-03-01 and 10000-01-01. Earlier ones count a February 29 of 1900.
 const SERIAL_DAYS: std::ops::Range<i64> = 61..2_958_466;
 const MILLIS_PER_DAY: f64 = 86_400_000.0;
+/// At the default of 6, compression takes almost half of the time.
+const COMPRESSION_LEVEL: u8 = 2;
 
 pub(crate) struct XlsxWriter<W> {
     out: W,
@@ -83,7 +85,7 @@ impl<W: Write + Send> RowWriter for XlsxWriter<W> {
             );
             workbook.push_worksheet(sheet);
         }
-        workbook.set_properties(&marks);
+        workbook.set_properties(&marks).set_zip_compression_level(COMPRESSION_LEVEL);
         workbook.save_to_writer(&mut out).map_err(|error| match error {
             XlsxError::IoError(error) => error,
             other => io::Error::other(other),
@@ -95,8 +97,6 @@ impl<W: Write + Send> RowWriter for XlsxWriter<W> {
 struct SheetWriter {
     /// Keeps its rows in a temporary file.
     sheet: Worksheet,
-    /// The number format of each column.
-    formats: Vec<Format>,
     table: WrittenTable,
 }
 
@@ -116,13 +116,15 @@ impl SheetWriter {
                 .with_code(ErrorCode::InvalidParameterValue)
                 .hint(r"use 1 to 31 characters, without [ ] : * ? / \ and without ' at either end")
         })?;
-        let (mut formats, bold) = (Vec::new(), Format::new().set_bold());
+        let bold = Format::new().set_bold();
         for ((column, field), name) in (0..).zip(schema.fields()).zip(names(schema)) {
             let code = number_format(field.data_type());
             // Excel shows ### for a date that is wider than its column.
             let width = name.chars().count().max(code.len()).clamp(10, 50) + 2;
             sheet.set_column_width(column, width as f64).map_err(io::Error::other)?;
-            formats.push(Format::new().set_num_format(code));
+            // The format of a column also goes to its cells, without a lookup for each.
+            let format = Format::new().set_num_format(code);
+            sheet.set_column_format(column, &format).map_err(io::Error::other)?;
             if has_header {
                 let written = sheet.write_string_with_format(0, column, name, &bold);
                 written.map_err(|error| cell_error(0, column, &error))?;
@@ -133,7 +135,7 @@ impl SheetWriter {
         }
         let row_count = u32::from(has_header);
         let table = WrittenTable { has_header, row_count, filled_row_count: row_count };
-        Ok(SheetWriter { sheet, formats, table })
+        Ok(SheetWriter { sheet, table })
     }
 
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
@@ -148,12 +150,9 @@ impl SheetWriter {
                 if !text.is_empty() {
                     self.table.filled_row_count = row + 1;
                 }
-                let format = &self.formats[usize::from(column)];
                 let written = match (array.data_type(), to_number(array.data_type(), &text)) {
                     (DataType::Boolean, _) => self.sheet.write_boolean(row, column, text == "true"),
-                    (_, Some(number)) => {
-                        self.sheet.write_number_with_format(row, column, number, format)
-                    }
+                    (_, Some(number)) => self.sheet.write_number(row, column, number),
                     (_, None) => self.sheet.write_string(row, column, text),
                 };
                 written.map_err(|error| cell_error(row, column, &error))?;
