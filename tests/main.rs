@@ -1,6 +1,7 @@
 //! The tests that need an engine or the program, by subject. They are one binary, because each
 //! further one would link all of swath again.
 
+mod allocator;
 mod caches;
 mod cli;
 mod cluster;
@@ -24,7 +25,3 @@ mod support;
 mod tables;
 mod workarounds;
 mod writing;
-
-/// The system's allocator would take a tenth of the time of the tests.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

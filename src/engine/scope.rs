@@ -89,12 +89,12 @@ impl Session {
     }
 
     fn query_entry(&self, mut parsed: SqlStatement, params: &Params) -> Result<Option<Entry>> {
-        self.resolver().apply_name_setting(&mut parsed);
+        self.resolver().apply_name_setting(&mut parsed, usize::MAX);
         name_described(&mut parsed);
         self.resolver().bind_locations(&mut parsed, params)?;
         self.resolver().bind_params(&mut parsed, params)?;
         let tables = table_names(&parsed);
-        let query_count = 1 + apply_scope(&self.scope, &self.catalog, &mut parsed);
+        let query_count = 1 + apply_scope(&self.scope, &self.catalog, &mut parsed, usize::MAX);
         if query_count > QUERIES_MAX {
             return Err(Error::sql(format!(
                 "a query is built from more than {QUERIES_MAX} others"

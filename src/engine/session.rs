@@ -20,7 +20,7 @@ use super::catalog::stored::Catalog;
 use super::catalog::transaction::TransactionStatus;
 use super::planner::opener::DatasetOpener;
 use super::planner::resolve::Resolver;
-use super::planner::scope::{Scope, apply_scope};
+use super::planner::scope::Scope;
 use super::planner::statement::{Statement, note_unused_parameters};
 use super::results::answer::{Answer, AnswerStream};
 use super::runner::{Runner, SessionParts};
@@ -150,8 +150,8 @@ impl Session {
     /// Replaces the names that [`Session::with_table`] and [`Session::with_query`] have given, and
     /// applies the setting for names.
     fn scoped(&self, mut statement: Statement) -> Statement {
-        apply_scope(&self.scope, &self.catalog, &mut statement.parsed);
-        self.resolver().apply_name_setting(&mut statement.parsed);
+        statement.apply_scope(&self.scope, &self.catalog);
+        self.resolver().apply_name_setting(&mut statement.parsed, statement.token_count);
         statement
     }
 
@@ -274,7 +274,7 @@ impl Session {
         cancel: &Handle,
     ) -> Result<AnswerStream> {
         let thread = self.calling_thread();
-        block_on(self.start_on(thread, statement.clone(), params.clone(), cancel.clone()))
+        block_on(self.start_on(thread, statement.copy(), params.clone(), cancel.clone()))
     }
 
     /// Runs a statement now, and again whenever its files are added, changed or removed, or a

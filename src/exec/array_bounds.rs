@@ -14,14 +14,14 @@ use swath_common::cpu::with_best_instructions;
 
 /// A filter of the form `column op value`.
 #[derive(Debug, Clone)]
-pub(super) struct Comparison {
+pub struct Comparison {
     column: usize,
     op: Operator,
     value: ScalarValue,
 }
 
 impl Comparison {
-    pub(super) fn from_filter(filter: &Expr, schema: &Schema) -> Option<Self> {
+    pub fn from_filter(filter: &Expr, schema: &Schema) -> Option<Self> {
         let Expr::BinaryExpr(BinaryExpr { left, op, right }) = filter else { return None };
         let (column, field) = schema.column_with_name(&left.try_as_col()?.name)?;
         Comparison::new(column, field.data_type(), *op, right.as_literal()?.clone())
@@ -61,10 +61,17 @@ impl ArrayBounds {
 
     /// Whether no row of a batch can pass a filter.
     pub(super) fn excludes(&self, batch: &RecordBatch, filter: &Comparison) -> bool {
+        let is_absent = |array| filter.op == Operator::Eq && lacks(array, &filter.value);
+        self.is_out_of_bounds(batch, filter)
+            || batch.columns().get(filter.column).is_some_and(is_absent)
+    }
+
+    /// Whether the bounds alone show that. Once they are known, no value is read.
+    pub fn is_out_of_bounds(&self, batch: &RecordBatch, filter: &Comparison) -> bool {
         let bounds = batch.columns().get(filter.column).and_then(|array| self.get(array));
         let (Some([min, max]), value) = (&bounds, &filter.value) else { return false };
         match filter.op {
-            Operator::Eq => value < min || value > max || lacks(batch.column(filter.column), value),
+            Operator::Eq => value < min || value > max,
             Operator::Lt => min >= value,
             Operator::LtEq => min > value,
             Operator::Gt => max <= value,

@@ -152,6 +152,14 @@ impl Spool {
         self.parts.iter().all(|part| matches!(part, Part::InMemory(_)))
     }
 
+    /// The batches that are not on disk, without row IDs.
+    pub fn batches_in_memory(&self) -> impl Iterator<Item = &RecordBatch> {
+        self.parts.iter().filter_map(|part| match part {
+            Part::InMemory(batch) => Some(batch),
+            Part::OnDisk(_) => None,
+        })
+    }
+
     /// The number of rows in each batch.
     pub fn batch_lens(&self) -> impl Iterator<Item = usize> {
         self.parts.iter().map(|part| match part {

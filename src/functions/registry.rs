@@ -48,6 +48,9 @@ pub enum Property {
     OrderSensitive,
     /// A function of strings that is slow enough to memoize for repeated values.
     Expensive,
+    /// Its time or memory is not bounded by the size of its arguments, for a reason that
+    /// [`is_linear`] cannot see otherwise.
+    Superlinear,
     /// An aggregate that collects its input into a list or string.
     CollectsValues,
     /// A quantile aggregate; its fraction may be a list.
@@ -248,6 +251,18 @@ pub fn computes_with_scalars(name: &str) -> bool {
 /// Whether a function gets dictionaries as they are: one of a program, or one about Arrow types.
 pub fn sees_encoding(name: &str) -> bool {
     !is_built_in(name) || name.starts_with("arrow_")
+}
+
+/// Whether a function is built in, and its time and memory are in proportion to the size of its
+/// arguments.
+pub fn is_linear(name: &str) -> bool {
+    use Property::{Constructor, Series, Superlinear, TakesLambda, TakesRegex};
+    let name = written_name(name);
+    let Some(entry) = find_entry(name) else { return name.starts_with(INTERNAL_PREFIX) };
+    let has = |property: &Property| entry.properties.contains(property);
+    ![Series, Superlinear, TakesLambda, TakesRegex].iter().any(has)
+        && !entry.names().any(crate::bounds::estimates::amplifies)
+        && (has(&Constructor) || !is_in_catalog(name, &[list::catalog::FUNCTIONS]))
 }
 
 /// Whether the function with this lower-case name or alias has a property.

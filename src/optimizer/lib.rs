@@ -41,12 +41,15 @@ mod driver;
 pub mod field_text;
 pub mod logical;
 mod logical_rules;
+pub mod memory_tables;
 pub mod passes;
 pub mod physical;
 mod physical_rules;
+pub mod plan_cache;
 mod rule;
 mod shortcuts;
 mod size_checks;
+pub mod small_plan;
 pub mod synthetic_scan;
 #[cfg(test)]
 mod testing;

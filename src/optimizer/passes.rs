@@ -34,6 +34,7 @@ use super::physical::row_order::{self, Scope};
 use super::physical::{
     divide_row_groups, hash_window, long_rows, nested_pruning, parquet_scan, range_join,
 };
+use super::small_plan::SmallPlan;
 use super::synthetic_scan::ScanId;
 use super::tree::replace_operators;
 use super::workarounds::{
@@ -155,10 +156,11 @@ impl Passes {
         }
     }
 
-    /// `shared_count` numbers the shared subplans of the statement.
+    /// `shared_count` numbers the shared subplans of the statement. The passes change the options of
+    /// `state` for this plan, so another one needs a copy.
     pub async fn plan(
         &self,
-        state: SessionState,
+        state: &mut SessionState,
         logical: LogicalPlan,
         shared_count: &mut usize,
     ) -> Result<Plan> {
@@ -181,13 +183,13 @@ impl Passes {
     async fn plan_for(
         &self,
         goal: Goal,
-        mut state: SessionState,
+        state: &mut SessionState,
         mut logical: LogicalPlan,
         shared_count: &mut usize,
     ) -> Result<Plan> {
-        self.restrict_dynamic_filters(goal, &mut state, &logical)?;
+        self.restrict_dynamic_filters(goal, state, &logical)?;
         if self.target != PlanTarget::Plain && goal == Goal::Fastest {
-            logical = self.share_aggregates(&state, logical, shared_count).await?;
+            logical = self.share_aggregates(state, logical, shared_count).await?;
         }
         self.plan_operators(goal, state, logical, shared_count).await
     }
@@ -219,7 +221,7 @@ impl Passes {
     async fn plan_operators(
         &self,
         goal: Goal,
-        mut state: SessionState,
+        state: &mut SessionState,
         mut logical: LogicalPlan,
         shared_count: &mut usize,
     ) -> Result<Plan> {
@@ -227,7 +229,7 @@ impl Passes {
             for (name, pass) in LOGICAL_PASSES {
                 logical = trace::logical(name, logical, |plan| pass(plan, goal))?;
             }
-            logical = choose_build_sides(&mut state, logical)?;
+            logical = choose_build_sides(state, logical)?;
         }
         if self.target != PlanTarget::Cluster {
             return self.create_physical(state, logical).await;
@@ -236,7 +238,7 @@ impl Passes {
         while let Some(small) = semi_join_reduction::find_small_input(&logical)? {
             trace::record_rule("semi_join_reduction");
             let estimate = cardinality::statistics(&small);
-            let physical = self.create_physical(state.clone(), small).await?;
+            let physical = self.create_physical(&mut state.clone(), small).await?;
             trace::record_operators(&physical);
             *shared_count += 1;
             let table: Arc<dyn TableProvider> =
@@ -246,7 +248,11 @@ impl Passes {
         self.create_physical(state, logical).await
     }
 
-    async fn create_physical(&self, mut state: SessionState, logical: LogicalPlan) -> Result<Plan> {
+    async fn create_physical(
+        &self,
+        state: &mut SessionState,
+        logical: LogicalPlan,
+    ) -> Result<Plan> {
         let logical = size_checks::add_size_checks(logical)?;
         let logical = trace::logical("cast_statistics", logical, cast_statistics::hide_statistics)?;
         let logical = trace::logical("join_key_names", logical, join_key_names::name_keys)?;
@@ -254,11 +260,11 @@ impl Passes {
         if self.target == PlanTarget::Local && self.cache.is_none() {
             state.config_mut().set_extension(Arc::new(AllowsBundles));
         }
-        let mut physical = state.query_planner().create_physical_plan(&logical, &state).await;
+        let mut physical = state.query_planner().create_physical_plan(&logical, state).await;
         if physical.as_ref().is_err_and(unmet_distribution::is_unmet) {
             // A single partition satisfies every distribution requirement.
-            let state = with_partitions(state, 1);
-            physical = state.query_planner().create_physical_plan(&logical, &state).await;
+            set_partitions(state, 1);
+            physical = state.query_planner().create_physical_plan(&logical, state).await;
         }
         let mut physical = physical?;
         if let Some(CacheUse { cache, environment, notes, obstacle, .. }) = &self.cache {
@@ -315,7 +321,7 @@ impl Passes {
         for aggregate in aggregates {
             let plan = aggregate.clone();
             let mut physical =
-                self.plan_operators(Goal::Fastest, state.clone(), plan, shared_count).await?;
+                self.plan_operators(Goal::Fastest, &mut state.clone(), plan, shared_count).await?;
             // A plan for a cluster is ordered once it is known where it runs.
             if self.target == PlanTarget::Local {
                 let task_count = state.config().target_partitions();
@@ -351,11 +357,16 @@ fn use_loop_joins(plan: Plan) -> Result<Plan> {
     replace_operators(plan, |join| Ok(loop_join::replacement(join)))
 }
 
-/// The same state with another number of tasks.
-pub fn with_partitions(mut state: SessionState, count: usize) -> SessionState {
+/// Gives a state another number of tasks.
+pub fn set_partitions(state: &mut SessionState, count: usize) {
     let options = state.config_mut().options_mut();
     options.execution.target_partitions = count;
     // A new default catalog would replace the one that all states share.
     options.catalog.create_default_catalog_and_schema = false;
-    state
+}
+
+/// Makes a state plan the operators of a [small plan](crate::small_plan).
+pub fn set_small(state: &mut SessionState) {
+    set_partitions(state, 1);
+    state.config_mut().options_mut().extensions.insert(SmallPlan);
 }

@@ -43,6 +43,7 @@ use crate::physical::{
     parquet_filter_pushdown, partition_wise_aggregate, partitioned_top_n, predicate_reorder,
     recursive_cte, union_order, unpivot,
 };
+use crate::small_plan::SmallPlan;
 use crate::tree::Plan;
 use crate::workarounds::disabled_rules::guard_rule;
 use crate::workarounds::filter_barriers::GuardedFilterPushdown;
@@ -60,7 +61,7 @@ type Trigger = fn(&Plan, &ConfigOptions) -> bool;
 pub fn physical(target: PlanTarget) -> Vec<Rule> {
     let with_barriers = |pushdown: FilterPushdown| rule(GuardedFilterPushdown(Arc::new(pushdown)));
     let entries = [
-        rule(partition_wise_aggregate::RULE).only(&[Local]),
+        rule(partition_wise_aggregate::RULE).only(&[Local]).unless_small(),
         rule(unpivot::RULE).only(&[Local]),
         rule(recursive_cte::RULE),
         rule(lambda_positions::RULE),
@@ -70,33 +71,35 @@ pub fn physical(target: PlanTarget) -> Vec<Rule> {
         // The rules before this one do not depend on orderings.
         rule(sort_properties::RULE),
         rule(OutputRequirements::new_add_mode()),
-        rule(AggregateStatistics::new()).on(global_aggregate),
+        rule(AggregateStatistics::new()).on(global_aggregate).unless_small(),
         rule(CachedStatistics(JoinSelection::new())).on(undecided_join),
-        rule(LimitedDistinctAggregation::new()),
-        with_barriers(FilterPushdown::new()).on(|node, _| node.is::<FilterExec>()),
+        rule(LimitedDistinctAggregation::new()).unless_small(),
+        with_barriers(FilterPushdown::new()).on(|node, _| node.is::<FilterExec>()).unless_small(),
         // After filters are pushed down, and before exchanges are inserted.
         rule(partitioned_top_n::RULE).only(&[Local, Cluster]),
-        rule(late_materialization::RULE).only(&[Local]),
+        rule(late_materialization::RULE).only(&[Local]).unless_small(),
         rule(WindowTopN::new()),
         rule(union_order::RULE),
-        rule(memory_partitions::RULE),
+        rule(memory_partitions::RULE).unless_small(),
         rule(CachedStatistics(EnsureRequirements::new())).on(partitions_or_requirements),
         rule(CombinePartialFinalAggregate::new()),
         rule(OptimizeAggregateOrder::new()).on(ordered_aggregate),
-        rule(ProjectionPushdown::new()),
+        rule(ProjectionPushdown::new()).unless_small(),
         rule(OutputRequirements::new_remove_mode()),
-        rule(TopKAggregation::new()),
+        rule(TopKAggregation::new()).unless_small(),
         rule(LimitPushPastWindows::new()),
-        rule(HashJoinBuffering::new()),
+        rule(HashJoinBuffering::new()).unless_small(),
         rule(LimitPushdown::new()),
-        rule(TopKRepartition::new()),
-        rule(ProjectionPushdown::new()),
-        rule(PushdownSort::new()),
+        rule(TopKRepartition::new()).unless_small(),
+        rule(ProjectionPushdown::new()).unless_small(),
+        rule(PushdownSort::new()).unless_small(),
         rule(EnsureCooperative::new()),
-        with_barriers(FilterPushdown::new_post_optimization()).on(|node, _| !only_streams(node)),
+        with_barriers(FilterPushdown::new_post_optimization())
+            .on(|node, _| !only_streams(node))
+            .unless_small(),
         // After the last filter pushdown.
-        rule(nan_pruning::RULE).only(&[Local]),
-        rule(parquet_filter_pushdown::RULE).only(&[Local]),
+        rule(nan_pruning::RULE).only(&[Local]).unless_small(),
+        rule(parquet_filter_pushdown::RULE).only(&[Local]).unless_small(),
         rule(list_unnest::RULE).only(&[Local]),
         rule(unmet_ordering::RULE),
         rule(unmet_distribution::RULE),
@@ -154,18 +157,33 @@ impl Entry {
         Entry { targets, ..self }
     }
 
+    /// For a rule that is only for speed, and gains less on a small plan than it costs.
+    fn unless_small(self) -> Self {
+        self.when(Condition::NotSmall)
+    }
+
     fn on(self, trigger: Trigger) -> Self {
-        Entry { rule: Arc::new(TriggeredRule { rule: self.rule, trigger }), ..self }
+        self.when(Condition::Triggered(trigger))
+    }
+
+    fn when(self, condition: Condition) -> Self {
+        Entry { rule: Arc::new(ConditionalRule { rule: self.rule, condition }), ..self }
     }
 }
 
 #[derive(Debug)]
-struct TriggeredRule {
-    rule: Rule,
-    trigger: Trigger,
+enum Condition {
+    Triggered(Trigger),
+    NotSmall,
 }
 
-impl PhysicalOptimizerRule for TriggeredRule {
+#[derive(Debug)]
+struct ConditionalRule {
+    rule: Rule,
+    condition: Condition,
+}
+
+impl PhysicalOptimizerRule for ConditionalRule {
     fn name(&self) -> &str {
         self.rule.name()
     }
@@ -175,9 +193,12 @@ impl PhysicalOptimizerRule for TriggeredRule {
     }
 
     fn optimize(&self, plan: Plan, options: &ConfigOptions) -> Result<Plan> {
-        match !uses_triggers(options) || plan.exists(|node| Ok((self.trigger)(node, options)))? {
-            true => self.rule.optimize(plan, options),
-            false => Ok(plan),
-        }
+        let applies = match self.condition {
+            Condition::Triggered(trigger) => {
+                !uses_triggers(options) || plan.exists(|node| Ok(trigger(node, options)))?
+            }
+            Condition::NotSmall => !SmallPlan::is_set(options),
+        };
+        if applies { self.rule.optimize(plan, options) } else { Ok(plan) }
     }
 }

@@ -47,7 +47,8 @@ pub fn collect<T>(notes: Option<Notes>, planning: impl FnOnce() -> T) -> T {
     planned
 }
 
-fn is_on() -> bool {
+/// Whether the statement that this thread plans is traced.
+pub fn is_on() -> bool {
     TRACE.try_with(|_| ()).is_ok()
 }
 
@@ -105,9 +106,6 @@ pub(crate) fn physical(
 
 /// The same state, with an observer before the first rule of each list and after every rule.
 pub fn observe(state: SessionState) -> SessionState {
-    if !is_on() {
-        return state;
-    }
     let first = || Arc::new(Observer { rule: None });
     let after = |name: &str| Arc::new(Observer { rule: Some(name.to_string()) });
     let mut analyzer: Vec<Arc<dyn AnalyzerRule + Send + Sync>> = vec![first()];

@@ -21,6 +21,8 @@ use super::{Access, Limits, ServerBuilder, Users};
 
 /// Parsing a longer text takes enough time and memory to count as a running statement.
 const LONG_TEXT_BYTES: usize = 32 << 10;
+/// Parsing such a text takes less time than moving the other tasks of its thread elsewhere.
+const SHORT_TEXT_BYTES: usize = 512;
 
 #[derive(Debug)]
 pub(super) struct Shared {
@@ -178,8 +180,10 @@ impl Client {
             Some(execution) => execution.admit().await,
             None => Ok(()),
         };
-        // Even a short text can keep the parser busy for a while.
-        let parsed = admitted.and_then(|()| tokio::task::block_in_place(parse));
+        let parsed = admitted.and_then(|()| match sql.len() <= SHORT_TEXT_BYTES {
+            true => parse(),
+            false => tokio::task::block_in_place(parse),
+        });
         parsed.or_else(|error| self.log_as(sql, MaskedSql::unparsed()).finish(Err(error)))
     }
 

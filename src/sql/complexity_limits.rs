@@ -249,7 +249,7 @@ pub fn check_copies(statement: &Surveyed, planning_limit: Option<Duration>) -> R
 #[derive(Default)]
 pub(crate) struct ExpandedSize {
     pub(crate) written_count: usize,
-    total: usize,
+    pub(crate) total: usize,
     subquery_depth: usize,
     is_too_deep: bool,
     /// The expanded size so far of each node that is being visited.

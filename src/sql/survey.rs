@@ -106,6 +106,11 @@ impl Survey {
         self.mentioned.union(&self.qualifiers).cloned().collect()
     }
 
+    /// The number of its nodes once its repeated parts are expanded.
+    pub fn expanded_size(&self) -> usize {
+        self.size.total
+    }
+
     /// Whether it reads several tables or one several times, or compares the columns of one.
     pub fn may_compare_columns(&self) -> bool {
         self.relation_count > 1 || self.compares_columns

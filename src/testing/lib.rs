@@ -65,7 +65,7 @@ pub fn rows_of(batches: &[RecordBatch]) -> Vec<Vec<String>> {
 }
 
 /// Runs a future on a runtime that all tests of a process share.
-fn block_on<T>(future: impl Future<Output = T>) -> T {
+pub fn block_on<T>(future: impl Future<Output = T>) -> T {
     static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("a runtime"));
     RUNTIME.block_on(future)
 }

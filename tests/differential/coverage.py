@@ -28,6 +28,9 @@ def required() -> dict[str, set[str]]:
     """The rules are the modules in the directories of the optimizer, and whatever else has a name there."""
     rules = set()
     for listing in (SOURCE / "optimizer").glob("*/mod.rs"):
+        # It has no rule, and a traced statement does not use it.
+        if listing.parent.name == "plan_cache":
+            continue
         # Its modules are parts of one rewrite.
         if listing.parent.name == "field_text":
             rules.add(listing.parent.name)

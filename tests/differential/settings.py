@@ -36,6 +36,7 @@ LOW_THRESHOLDS = (
     "SET datafusion.optimizer.hash_join_single_partition_threshold = 10000",
     "SET datafusion.optimizer.hash_join_single_partition_threshold_rows = 500",
     "SET swath.single_task_bytes = 0",
+    "SET swath.small_plan_bytes = 0",
     "SET datafusion.optimizer.repartition_file_min_size = 0",
     "SET datafusion.execution.batch_size = 200",
 )
@@ -69,6 +70,7 @@ SPECIAL = [
     Setting("csv-low-thresholds", 1, "--threads 3", LOW_THRESHOLDS, format="csv"),
     Setting("csv-cached", 1, "--threads 2", format="csv", repeats=3),
     Setting("memory-tables", 1, "--threads 3 --no-cache", LOW_THRESHOLDS, is_in_memory=True),
+    Setting("small-plans", 2, "--threads 3 --no-cache", is_in_memory=True),
     Setting("delta", 3, "--threads 2", format="delta", has_file_order=False),
     Setting("reuse", 2, "--threads 2 --reuse", passes=2),
     Setting("store", 2, "--threads 2", is_in_store=True),

@@ -99,7 +99,7 @@ PAIRS = {
     "order_by_all": Pair("SELECT $a AS x, $s AS y, id FROM t ORDER BY ALL «|DESC|DESC NULLS FIRST» LIMIT 7",
                          "SELECT $a AS x, $s AS y, id FROM t ORDER BY x «|DESC|DESC NULLS FIRST», y «|DESC|DESC NULLS FIRST», id «|DESC|DESC» LIMIT 7"),
     "distinct_on": Pair("SELECT DISTINCT ON ($a) id, s FROM t ORDER BY $n DESC, id",
-                        "SELECT id, s FROM (SELECT *, row_number() OVER (PARTITION BY $a ORDER BY $n DESC, id) AS r FROM t) WHERE r = 1"),
+                        "SELECT id, s FROM (SELECT *, row_number() OVER (PARTITION BY $a ORDER BY $n DESC, id) AS r FROM t) WHERE r = 1 ORDER BY $n DESC, id"),
     "limit_by": Pair("SELECT id, a FROM t ORDER BY $n, id LIMIT 2 BY a",
                      "SELECT id, a FROM (SELECT *, row_number() OVER (PARTITION BY a ORDER BY $n, id) AS r FROM t) WHERE r <= 2", False),
     "limit_percent": Pair("SELECT id FROM t ORDER BY $a, id LIMIT «25|50»%",

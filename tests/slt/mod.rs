@@ -22,6 +22,8 @@ const LOW_THRESHOLDS: [&str; 3] = [
     "SET datafusion.optimizer.hash_join_single_partition_threshold_rows = 4",
 ];
 
+const NO_SMALL_PLANS: &str = "SET swath.small_plan_bytes = 0";
+
 struct Database {
     session: Session,
     setting: Setting,
@@ -43,13 +45,16 @@ impl Database {
             _ => builder,
         };
         let session = builder.build().expect("an engine").session();
-        if setting == Setting::Frugal {
-            session.query("SET swath.frugal = on").expect("a setting");
-        }
-        if setting == Setting::ClusterLowThresholds {
-            for sql in LOW_THRESHOLDS {
-                session.query(sql).expect("a setting");
-            }
+        let statements: &[&str] = match setting {
+            Setting::Frugal => &["SET swath.frugal = on", NO_SMALL_PLANS],
+            Setting::ClusterLowThresholds => &LOW_THRESHOLDS,
+            Setting::ManyTasks | Setting::SmallBatches => &[NO_SMALL_PLANS],
+            Setting::NoShortcuts => &["SET swath.plan_cache = off", NO_SMALL_PLANS],
+            Setting::AllShortcuts => &["SET swath.small_plan_bytes = '1TB'"],
+            _ => &[],
+        };
+        for sql in statements {
+            session.query(sql).expect("a setting");
         }
         Database { session, setting }
     }
@@ -98,6 +103,12 @@ impl DB for Database {
         const THERE: &str = "s3://test/";
         let writes = sql.contains("COPY") || sql.contains("INSERT");
         let from_a_store = self.setting == Setting::Store && !writes;
+        let is_query = ["SELECT", "WITH", "FROM"].iter().any(|it| sql.starts_with(*it));
+        let has_effect =
+            ["nextval", "random", "UPDATE", "DELETE", "MERGE"].iter().any(|it| sql.contains(*it));
+        if self.setting == Setting::AllShortcuts && is_query && !writes && !has_effect {
+            drop(self.session.query(sql));
+        }
         let answer = match from_a_store {
             true => self.session.query(&sql.replace(HERE, &format!("'{THERE}testdata/"))),
             false => self.session.query(sql),
@@ -110,7 +121,6 @@ impl DB for Database {
         if answer.kind() == swath::AnswerKind::Done {
             return Ok(DBOutput::StatementComplete(0));
         }
-        let is_query = ["SELECT", "WITH", "FROM"].iter().any(|it| sql.starts_with(*it));
         if is_query && self.setting == Setting::AllRules {
             self.compare_plans(sql)?;
         }
@@ -247,4 +257,16 @@ fn triggers_change_no_plan() {
 #[ignore = "repeats SQL tests: `.ci/run sql-settings` runs it"]
 fn explained() {
     check(Setting::Explained);
+}
+
+#[test]
+#[ignore = "repeats SQL tests: `.ci/run sql-settings` runs it"]
+fn without_shortcuts() {
+    check(Setting::NoShortcuts);
+}
+
+#[test]
+#[ignore = "repeats SQL tests: `.ci/run sql-settings` runs it"]
+fn with_all_shortcuts() {
+    check(Setting::AllShortcuts);
 }

@@ -30,6 +30,11 @@ pub(crate) enum Setting {
     FlightProtocol,
     /// The plan of each query is checked for readability. All files run under it.
     Explained,
+    /// No plan is small or reused, and none runs on the direct path. All files run under it.
+    NoShortcuts,
+    /// Every plan over tables in memory is small, and each query runs twice, so that its plan comes
+    /// from the cache. All files run under it.
+    AllShortcuts,
 }
 
 const REPETITIONS: [Setting; 10] = [

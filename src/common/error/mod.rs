@@ -160,6 +160,8 @@ pub enum Detail {
     LargerScale,
     /// The format of a write cannot hold the type or a value of this column.
     UnwritableColumn(String),
+    /// Another column has a type mismatch too, at this later place.
+    LaterMismatch(TypeMismatch, Place),
 }
 
 /// The delimiters of an error that is encoded as a token; see [`Error::to_token`].
@@ -603,6 +605,26 @@ impl Error {
     #[doc(hidden)]
     pub fn type_mismatch(&self) -> Option<&TypeMismatch> {
         self.0.type_mismatch.as_ref()
+    }
+
+    /// Adds the type mismatch of a later error, so that one restart can widen both columns.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_later_mismatch(self, later: &Error) -> Self {
+        match later.type_mismatch().cloned().zip(later.place().cloned()) {
+            Some((mismatch, place)) => self.with_detail(Detail::LaterMismatch(mismatch, place)),
+            None => self,
+        }
+    }
+
+    /// Its own type mismatch and the later ones, each with its place.
+    #[doc(hidden)]
+    pub fn type_mismatches(&self) -> impl Iterator<Item = (&TypeMismatch, Option<&Place>)> {
+        let later = self.0.details.iter().filter_map(|detail| match detail {
+            Detail::LaterMismatch(mismatch, place) => Some((mismatch, Some(place))),
+            _ => None,
+        });
+        self.type_mismatch().map(|own| (own, self.place())).into_iter().chain(later)
     }
 }
 

@@ -10,7 +10,7 @@ pub use swath_common::values::postgres::{
 pub use swath_functions::cast::from_string::cast_input;
 use swath_functions::registry;
 use swath_sql::ast::Query;
-use swath_sql::parser::with_stack;
+use swath_sql::parser::{with_stack, with_stack_for};
 use swath_sql::postgres_names;
 use swath_sql::types::postgres_literals::ByteaStrings;
 use swath_sql::types::{postgres_expressions, postgres_type_names};
@@ -21,8 +21,8 @@ use crate::session::Session;
 /// Gives the type names in a statement the meaning that they have in PostgreSQL. Returns notices
 /// about those that cannot have it.
 pub fn adapt_type_names(statement: &mut Statement) -> Vec<&'static str> {
-    let Statement { parsed, source, .. } = statement;
-    with_stack(|| {
+    let Statement { parsed, source, token_count, .. } = statement;
+    with_stack_for(*token_count, || {
         let notices = postgres_type_names::adapt(parsed);
         let adapted = source.take().and_then(|it| postgres_type_names::adapt_source(&it, parsed));
         *source = adapted.map(Arc::from);
@@ -35,7 +35,7 @@ pub fn adapt_type_names(statement: &mut Statement) -> Vec<&'static str> {
 /// # Errors
 /// When one of them cannot have it.
 pub fn adapt_expressions(statement: &mut Statement) -> Result<()> {
-    with_stack(|| postgres_expressions::adapt(&mut statement.parsed))
+    statement.rewrite(postgres_expressions::adapt)
 }
 
 /// Gives the computed columns of a statement the names that they have in PostgreSQL, such as `count`
@@ -44,7 +44,7 @@ pub fn adapt_expressions(statement: &mut Statement) -> Result<()> {
 /// Returns the names of the result's columns, up to the first wildcard. In the result itself, a
 /// repeated name has a number, as in `count_1`.
 pub fn name_columns(statement: &mut Statement) -> Vec<String> {
-    with_stack(|| postgres_names::name_statement_columns(&mut statement.parsed))
+    statement.rewrite(postgres_names::name_statement_columns)
 }
 
 /// [`name_columns`] for a query that the server has parsed itself.

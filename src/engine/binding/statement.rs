@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use swath_common::notes::{Note, NoteCheck};
-use swath_sql::parser::with_stack;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::transaction::TransactionControl;
 
@@ -50,12 +49,12 @@ impl Statement {
         &self,
         accepts: impl Fn(Vec<Note>) -> bool + Send + Sync + 'static,
     ) -> Statement {
-        Statement { note_check: Some(NoteCheck(Arc::new(accepts))), ..with_stack(|| self.clone()) }
+        Statement { note_check: Some(NoteCheck(Arc::new(accepts))), ..self.copy() }
     }
 
     /// The same statement as one of a client. It must see all commits that precede this call.
     #[must_use]
     pub fn with_update_check(&self, check: &UpdateCheck) -> Statement {
-        Statement { update_check: Some(check.for_statement()), ..with_stack(|| self.clone()) }
+        Statement { update_check: Some(check.for_statement()), ..self.copy() }
     }
 }

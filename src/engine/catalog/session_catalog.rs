@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorCode, ErrorKind, Result};
 use swath_common::units::format_bytes;
 use swath_dataset::listing::StorageContext;
+use swath_functions::renamed;
 use swath_sql::ast::{Expr as SqlExpr, ObjectName, Query, build};
 use swath_sql::locations::relative::BaseDirectory;
 use swath_sql::macros::{Macro, Macros, variable_value};
@@ -53,7 +54,7 @@ pub(crate) struct SessionCatalog {
     pub(super) implicit: Mutex<ImplicitTables>,
     macros: Mutex<Macros>,
     /// Prepared statements by lower-case name.
-    prepared: Mutex<HashMap<String, Prepared>>,
+    prepared: Mutex<HashMap<String, Arc<Prepared>>>,
     /// The tables of files on which this session has created unique indexes, by the lower-case
     /// names of those. Nothing else leads from the name of an index to a location.
     pub(crate) indexed_files: Mutex<HashMap<String, ObjectName>>,
@@ -253,8 +254,26 @@ impl SessionCatalog {
         self.search_path.lock().clone()
     }
 
-    pub(crate) fn prepared(&self, name: &str) -> Option<Prepared> {
+    pub(crate) fn prepared(&self, name: &str) -> Option<Arc<Prepared>> {
         self.prepared.lock().get(name).cloned()
+    }
+
+    /// The prepared statement that a statement runs, if it is a valid EXECUTE.
+    pub(crate) fn find_executed(&self, statement: &SqlStatement) -> Option<Arc<Prepared>> {
+        let SqlStatement::Prepared(PreparedAction::Run(name, _)) = statement else { return None };
+        self.prepared(name).filter(|it| !matches!(it.statement, SqlStatement::Prepared(_)))
+    }
+
+    /// The name in the session of the program's function that hides this built-in one, if any.
+    pub(crate) fn find_renamed(&self, name: &str) -> Option<String> {
+        let own = self.has_udfs().then(|| format!("{}{name}", renamed::PREFIX))?;
+        let state = self.context().state_ref();
+        let state = state.read();
+        let is_registered = state.scalar_functions().contains_key(&own)
+            || state.aggregate_functions().contains_key(&own)
+            || state.window_functions().contains_key(&own)
+            || state.table_functions().contains_key(&own);
+        is_registered.then_some(own)
     }
 
     /// Stores or removes a prepared statement, or returns the one to execute.
@@ -267,7 +286,7 @@ impl SessionCatalog {
         };
         match action {
             PreparedAction::Keep(name, prepared) => {
-                known.insert(name.clone(), Prepared::clone(prepared));
+                known.insert(name.clone(), Arc::new(Prepared::clone(prepared)));
             }
             PreparedAction::Forget(None) => known.clear(),
             PreparedAction::Forget(Some(name)) => {

@@ -163,7 +163,7 @@ impl Planner<'_> {
     ) -> Planning<Arc<dyn ExecutionPlan>> {
         match query.keeps_order || query.role == Role::NewRows {
             true => self.runnable(plan, query.keeps_order).await,
-            false => self.physical(self.catalog.context().state(), plan).await,
+            false => self.physical(plan).await,
         }
     }
 

@@ -30,6 +30,7 @@ use super::lineage::Usage;
 use super::needs::{Need, Planning, Unplanned};
 use super::unseen_columns::{needs_all_files, needs_late_keys};
 use crate::catalog::session_catalog::SessionCatalog;
+use crate::runtime::direct;
 
 impl Planner<'_> {
     /// The logical plan of a statement whose tables are open, checked for what swath does not
@@ -163,7 +164,9 @@ impl Planner<'_> {
                     }));
                 }
             };
-            let plan = self.physical(state.clone(), &query).await?;
+            // The values may make the statement much longer.
+            direct::abandon()?;
+            let plan = self.physical(&query).await?;
             values.push(first_column(&self.executor.collect(plan).await?.concat())?);
         }
     }

@@ -119,12 +119,11 @@ impl DatasetOpener {
     /// Remembers a value that did not fit, so that the next attempt widens its column.
     pub(crate) fn record_mismatch(
         &self,
-        error: &Error,
+        (mismatch, place): (&TypeMismatch, Option<&Place>),
         sources: &[Source],
         streams: &Arc<OpenStreams>,
         engine: &Inner,
     ) -> Option<FileNote> {
-        let mismatch = error.type_mismatch()?;
         let source = sources.iter().find(|source| source.id == mismatch.dataset)?;
         if !streams.are_rereadable() {
             return None;
@@ -132,13 +131,16 @@ impl DatasetOpener {
         let observed = ObservedMismatch {
             column: mismatch.column.to_lowercase(),
             text: mismatch.text.clone(),
-            file: store_mismatch(error, source, mismatch, engine),
-            name: error.file().map(String::from),
+            file: store_mismatch(place, source, mismatch, engine),
+            name: match place {
+                Some(Place::File { path, .. }) => Some(path.clone()),
+                _ => None,
+            },
             streams: reads_pipe(std::slice::from_ref(source)).then(|| Arc::downgrade(streams)),
         };
         let mut known = self.mismatches.lock();
         known.entry(source_key(source)).or_default().push(observed);
-        let place = error.place().map_or_else(String::new, |place| format!(" at {place}"));
+        let place = place.map_or_else(String::new, |place| format!(" at {place}"));
         let message = format!("{}{place}", format_widening_note(&mismatch.column, &mismatch.text));
         let tag = NoteTag::TypeMismatch(mismatch.column.to_lowercase());
         Some(FileNote::tagged(NoteKind::Widened, tag, message))
@@ -350,12 +352,12 @@ fn source_key(source: &Source) -> String {
 
 /// Writes the value to the metadata cache for later processes, and returns its file.
 fn store_mismatch(
-    error: &Error,
+    place: Option<&Place>,
     source: &Source,
     mismatch: &TypeMismatch,
     engine: &Inner,
 ) -> Option<SourceFile> {
-    let Some(Place::File { path, .. }) = error.place() else { return None };
+    let Some(Place::File { path, .. }) = place else { return None };
     let file = if swath_storage::object_store::shown(path) != *path {
         // The URL holds credentials, which must not be stored.
         None

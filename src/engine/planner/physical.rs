@@ -15,19 +15,22 @@ use swath_common::logical_type::LogicalType;
 use swath_dataset::provider::{DefersFooters, decode_categoricals, file_count};
 use swath_exec::aggregate_cache::{self, AggregateCache};
 use swath_optimizer::logical::shared_ctes::{self, SharedCte};
-use swath_optimizer::logical::{constant_rows, decode_dictionaries, tie_break};
-use swath_optimizer::passes::{CacheUse, Passes, with_partitions};
+use swath_optimizer::logical::{constant_rows, decode_dictionaries, memory_scans, tie_break};
+use swath_optimizer::passes::{CacheUse, Passes, set_partitions, set_small};
 use swath_optimizer::physical::row_order::{self, Scope};
+use swath_optimizer::small_plan::{self, Case};
 use swath_optimizer::{PlanTarget, trace};
+use swath_plan::inspect::{any_expr, any_node};
 use swath_sql::survey::Surveyed;
 
 use super::dynamic_pruning::{Pruner, SharedPlans, reads_partitions};
 use super::materialized_view::MaterializedViews;
 use super::needs::{Need, Planning, Unplanned};
-use super::single_task::{as_single_task, is_single_task, prefers_single_task};
+use super::single_task::{Tasks, prefers_single_task};
 use super::{Planned, Planner};
 use crate::catalog::logical_types::with_embedded_json;
-use crate::runtime::borrowed_state::truncate_start_time;
+use crate::runtime::borrowed_state::BorrowedState;
+use crate::runtime::direct;
 
 /// On a cluster, only the executors read the footers of a scan of this many files.
 const DEFERRED_FOOTERS_MIN: usize = 1000;
@@ -62,7 +65,7 @@ impl Planner<'_> {
         }
         match is_single_task || self.runs_as_single_task(logical) {
             true => self.plan_in_order(logical).await,
-            false => self.physical(self.catalog.context().state(), logical).await,
+            false => self.physical(logical).await,
         }
     }
 
@@ -72,33 +75,36 @@ impl Planner<'_> {
     }
 
     /// Optimizes a query and plans it, with cached partial aggregates if the session asks for them.
-    pub(crate) async fn physical(
+    pub(crate) async fn physical(&self, logical: &LogicalPlan) -> Planning<Arc<dyn ExecutionPlan>> {
+        self.physical_for(Tasks::All, logical).await
+    }
+
+    pub(crate) async fn physical_for(
         &self,
-        state: SessionState,
+        tasks: Tasks,
         logical: &LogicalPlan,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
         // A single task needs no operator to order its result, so EXPLAIN shows none.
         let is_ordered =
             self.executor.runtime.preserves_insertion_order() && !self.runs_as_single_task(logical);
         let scope = if is_ordered { Scope::Result } else { Scope::Operators };
-        self.plan_ordered(state, logical, scope).await
+        self.plan_ordered(tasks, logical, scope).await
     }
 
     async fn plan_ordered(
         &self,
-        state: SessionState,
+        tasks: Tasks,
         logical: &LogicalPlan,
         scope: Scope,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
-        let task_count = self.executor.runtime.fit_task_count(state.config().target_partitions());
         let with_text = self.with_field_text(logical)?;
         let logical = with_text.as_ref().unwrap_or(logical);
         let decoded = match self.executor.runtime.engine().options.plain_plans {
             true => None,
             false => decode_dictionaries::rewrite(logical, decode_categoricals)?,
         };
-        let mut plan =
-            Box::pin(self.plan_decoded(state, decoded.as_ref().unwrap_or(logical))).await?;
+        let (mut plan, task_count) =
+            Box::pin(self.plan_decoded(tasks, decoded.as_ref().unwrap_or(logical))).await?;
         if decoded.is_some() {
             plan = decode_dictionaries::restore(plan, logical.schema())?;
         }
@@ -109,43 +115,89 @@ impl Planner<'_> {
         Ok(plan)
     }
 
+    /// Also returns the number of tasks that it is planned for.
     async fn plan_decoded(
         &self,
-        state: SessionState,
+        tasks: Tasks,
         logical: &LogicalPlan,
-    ) -> Planning<Arc<dyn ExecutionPlan>> {
+    ) -> Planning<(Arc<dyn ExecutionPlan>, usize)> {
+        // Planning evaluates VALUES, so a later restart would skip the numbers of a sequence.
+        let is_volatile = |node: &LogicalPlan| any_expr(node, |expr| Ok(expr.is_volatile_node()));
+        if direct::is_on() && any_node(logical, is_volatile)? {
+            direct::abandon()?;
+        }
         let (mut shared, mut logical) = (SharedPlans::default(), logical.clone());
         if self.may_rewrite_inputs() && constant_rows::has_long_values(&logical)? {
             logical = constant_rows::fold_values(logical, &self.executor.borrow_state())?;
         }
-        let is_single_task = is_single_task(&state);
-        let (passes, state) = self.prepare_passes(state).await?;
-        let (optimized, ctes) =
-            shared_ctes::optimize(logical, &passes, &state).map_err(not_decorrelated)?;
+        let (passes, mut state) = self.prepare_passes(tasks).await?;
+        let (optimized, ctes) = match self.optimize_with_cache(&logical, &passes, &state) {
+            Some(optimized) => (optimized, Vec::new()),
+            None => shared_ctes::optimize(logical, &passes, &state).map_err(not_decorrelated)?,
+        };
         for SharedCte { table, plan, columns, .. } in ctes {
             let plan = self.prune_partitions(&state, plan, &mut shared).await?;
             shared.add_cte(&table, &plan, &state);
-            let plan = self.plan_subplan(is_single_task, plan, &mut shared.count).await?;
+            let plan = self.plan_subplan(tasks, plan, &mut shared.count).await?;
             shared.count += 1;
             table.set_plan(shared.count, plan, &columns)?;
         }
         let optimized = self.prune_partitions(&state, optimized, &mut shared).await?;
-        self.plan_optimized(&passes, state, optimized, &mut shared.count).await
+        let optimized = self.fit_to_size(optimized, &mut state)?;
+        if self.changed_table.is_some() {
+            // Unlike a query, a change cannot take its plan to the pool.
+            direct::require_bounded()?;
+        }
+        let task_count = state.config().target_partitions();
+        let plan = self.plan_optimized(&passes, &mut state, optimized, &mut shared.count).await?;
+        Ok((plan, task_count))
+    }
+
+    /// A trace must see the rules run.
+    fn optimize_with_cache(
+        &self,
+        bound: &LogicalPlan,
+        passes: &Passes,
+        state: &BorrowedState<'_>,
+    ) -> Option<LogicalPlan> {
+        let runtime = &self.executor.runtime;
+        (runtime.settings().plan_cache && self.may_rewrite_inputs() && !trace::is_on())
+            .then(|| runtime.plan_cache.optimize(bound, passes, state, &state.settings))?
+    }
+
+    /// Skips batches in memory, and decides by what is left whether an optimized plan is small, and
+    /// whether it may run on the direct path.
+    fn fit_to_size(&self, plan: LogicalPlan, state: &mut SessionState) -> Result<LogicalPlan> {
+        if !self.may_rewrite_inputs() {
+            direct::mark_unbounded();
+            return Ok(plan);
+        }
+        let plan = memory_scans::skip_batches(plan, &self.catalog.default_schema().bounds)?;
+        let runtime = &self.executor.runtime;
+        let work_max_bytes = runtime.settings().small_plan_bytes;
+        // No watchdog notices there what expressions allocate.
+        let direct_max_bytes = work_max_bytes.min(runtime.memory_limit_bytes());
+        if !direct::is_on() || !small_plan::fits(&plan, Case::Worst, direct_max_bytes) {
+            direct::mark_unbounded();
+            if !small_plan::fits(&plan, Case::Likely, work_max_bytes) {
+                return Ok(plan);
+            }
+        }
+        set_small(state);
+        Ok(memory_scans::merge_partitions(plan)?)
     }
 
     /// Plans a part of an optimized plan that runs separately, without the cache of a view.
     pub(super) async fn plan_subplan(
         &self,
-        is_single_task: bool,
+        tasks: Tasks,
         optimized: LogicalPlan,
         shared_count: &mut usize,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
         let mut planner = self.clone();
         planner.views.end_refresh();
-        let state = self.catalog.context().state();
-        let state = if is_single_task { as_single_task(state) } else { state };
-        let (passes, state) = planner.prepare_passes(state).await?;
-        let plan = planner.plan_optimized(&passes, state.clone(), optimized, shared_count).await?;
+        let (passes, mut state) = planner.prepare_passes(tasks).await?;
+        let plan = planner.plan_optimized(&passes, &mut state, optimized, shared_count).await?;
         Ok(if self.executor.remote.is_set() { plan } else { order_shared_plan(plan, &state)? })
     }
 
@@ -180,7 +232,11 @@ impl Planner<'_> {
     }
 
     /// The passes for this statement, and the state that they run with.
-    async fn prepare_passes(&self, mut state: SessionState) -> Result<(Passes, SessionState)> {
+    async fn prepare_passes(&self, tasks: Tasks) -> Result<(Passes, BorrowedState<'_>)> {
+        let mut state = self.executor.borrow_state();
+        if tasks == Tasks::One {
+            set_partitions(&mut state, 1);
+        }
         let cache = self.aggregate_cache()?.map(|cache| CacheUse {
             reads_files: |table| file_count(table).is_some(),
             cache,
@@ -209,15 +265,19 @@ impl Planner<'_> {
         if target != PlanTarget::Cluster {
             let task_count =
                 self.executor.runtime.fit_task_count(state.config().target_partitions());
-            state = with_partitions(state, task_count);
+            set_partitions(&mut state, task_count);
         }
         let paused = self.executor.timer.pause();
-        let is_single_task = is_single_task(&state);
-        let state = self.executor.remote.planning(state, is_single_task).await?;
+        if let Some(remote) = self.executor.remote.planning(&state, tasks == Tasks::One).await? {
+            state.replace(remote);
+        }
         drop(paused);
-        let mut state = trace::observe(self.executor.bounds.apply(state));
+        if trace::is_on() {
+            let observed = trace::observe(state.clone());
+            state.replace(observed);
+        }
         self.executor.timer.watch(&mut state);
-        truncate_start_time(&mut state);
+        self.executor.bounds.apply_to(&mut state);
         Ok((passes, state))
     }
 
@@ -225,7 +285,7 @@ impl Planner<'_> {
     async fn plan_optimized(
         &self,
         passes: &Passes,
-        state: SessionState,
+        state: &mut SessionState,
         logical: LogicalPlan,
         shared_count: &mut usize,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
@@ -264,8 +324,7 @@ impl Planner<'_> {
         &self,
         logical: &LogicalPlan,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
-        let state = as_single_task(self.catalog.context().state());
-        self.plan_ordered(state, logical, Scope::Everywhere).await
+        self.plan_ordered(Tasks::One, logical, Scope::Everywhere).await
     }
 
     /// A plan that reads all rows of a table with a declared schema, in order.

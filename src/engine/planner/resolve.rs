@@ -10,7 +10,6 @@ use swath_common::error::{Error, ErrorCode, Result};
 use swath_common::notes::{NoteKind, Notes};
 use swath_dataset::listing;
 use swath_functions::bounds::Bounds;
-use swath_functions::renamed;
 use swath_sql::ast::{Expr as SqlExpr, ObjectName, Query, build};
 use swath_sql::binder::identifiers::{name_parts, normalize};
 use swath_sql::desugar::derived_tables::expand_table_names;
@@ -19,7 +18,7 @@ use swath_sql::locations::sources;
 use swath_sql::locations::sources::Source;
 use swath_sql::macros::{self, Macros};
 use swath_sql::params::{self, Params};
-use swath_sql::parser::with_stack;
+use swath_sql::parser::with_stack_for;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::survey::Surveyed;
 use swath_sql::types::logical::LogicalType;
@@ -32,8 +31,11 @@ use super::opener::DatasetOpener;
 use super::statement::{Mode, Statement};
 use super::{Planner, Request};
 use crate::catalog::session_catalog::{SessionCatalog, View};
-use crate::runtime::databases;
 use crate::runtime::session_runtime::SessionRuntime;
+use crate::runtime::{databases, direct};
+
+/// Parameters and repeated CTEs can make a short statement too large to plan on the direct path.
+const DIRECT_NODES_MAX: usize = 1000;
 
 /// Rewrites syntax with the definitions and settings of a session. It opens no dataset.
 #[derive(Clone, Copy)]
@@ -117,11 +119,11 @@ impl Resolver<'_> {
     }
 
     /// Applies `swath.duckdb_names` to a statement as the user wrote it.
-    pub(crate) fn apply_name_setting(&self, statement: &mut SqlStatement) {
+    pub(crate) fn apply_name_setting(&self, statement: &mut SqlStatement, token_count: usize) {
         if self.runtime.settings().duckdb_names {
             let exists =
                 |name: &ObjectName| self.catalog.is_relation(&self.catalog.resolve_key(name));
-            with_stack(|| duckdb_names::rewrite(statement, &exists));
+            with_stack_for(token_count, || duckdb_names::rewrite(statement, &exists));
         }
     }
 
@@ -160,20 +162,11 @@ impl Resolver<'_> {
         };
         let evaluate =
             |value: &SqlExpr| self.evaluate_constant(value, copy.get_or_init(|| context.state()));
-        let find_renamed = |name: &str| {
-            let own = self.catalog.has_udfs().then(|| format!("{}{name}", renamed::PREFIX))?;
-            let is_registered = is_aggregate(&own) || {
-                let state = state.read();
-                state.scalar_functions().contains_key(&own)
-                    || state.table_functions().contains_key(&own)
-            };
-            is_registered.then_some(own)
-        };
         let context = macros::Context {
             macros,
             order: self.runtime.settings().default_order,
             is_aggregate: &is_aggregate,
-            find_renamed: &find_renamed,
+            find_renamed: &|name| self.catalog.find_renamed(name),
             evaluate: &evaluate,
             params,
             notes,
@@ -245,6 +238,9 @@ impl Resolver<'_> {
             },
         )?;
         aliases.into_inner().remove_from(parsed);
+        if !sources.is_empty() {
+            direct::abandon()?;
+        }
         sources
             .iter_mut()
             .filter(|it| it.purpose.has_locations())
@@ -335,6 +331,9 @@ impl Planner<'_> {
             self.inputs.sources.iter_mut().for_each(|source| load.apply(source));
         }
         let mut statement = Surveyed::new(statement);
+        if statement.survey().expanded_size() > DIRECT_NODES_MAX {
+            direct::abandon()?;
+        }
         #[cfg(feature = "databases")]
         {
             self.inputs.checks_remote_comparisons =

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use datafusion::catalog::TableProvider;
 use swath_sql::ast::{ObjectName, Query, build};
 use swath_sql::binder::identifiers::name_parts;
-use swath_sql::parser::with_stack;
+use swath_sql::parser::with_stack_for;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::change::Verb;
 use swath_sql::statement::table_names::{Replacement, replace_tables, without_main};
@@ -30,6 +30,7 @@ pub(crate) fn apply_scope(
     scope: &Scope,
     catalog: &SessionCatalog,
     statement: &mut SqlStatement,
+    token_count: usize,
 ) -> usize {
     if scope.is_empty() || statement.is_template() {
         return 0;
@@ -49,7 +50,8 @@ pub(crate) fn apply_scope(
         change.table = build::name(hidden_name).into();
     }
     let mut added_count = 0;
-    with_stack(|| {
+    let has_queries = scope.values().any(|entry| matches!(**entry, Entry::Query { .. }));
+    with_stack_for(if has_queries { usize::MAX } else { token_count }, || {
         replace_tables(statement, &mut |table| {
             Some(
                 match find(table.name)

@@ -1,18 +1,14 @@
 //! Decides which statements run as a single task: small ones whose row order is visible. That costs
 //! less than restoring the order, and also makes the order after a join repeatable.
 
-use std::sync::Arc;
-
-use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::MemTable;
 use datafusion::datasource::source_as_provider;
-use datafusion::execution::SessionState;
 use datafusion::functions_table::generate_series::{GenerateSeriesTable, GenericSeriesState};
 use datafusion::logical_expr::{Expr, FetchType, LogicalPlan, SkipType, TableScan};
 use swath_dataset::provider::file_bytes;
 use swath_exec::ordered_coalesce::HEAD_ROWS_MAX;
 use swath_functions::registry::{Property, has_property};
-use swath_optimizer::passes::with_partitions;
+use swath_optimizer::memory_tables::count_rows;
 use swath_plan::input_order::follows_input_order;
 use swath_plan::inspect::{any_expr, any_node, is_subquery};
 
@@ -23,18 +19,12 @@ const ROW_BYTES: u64 = 32;
 /// An expensive function makes its input count as this many times larger.
 const EXPENSIVE_FACTOR: u64 = 32;
 
-/// Marks a configuration whose single task keeps the row order, also on a cluster.
-struct SingleTask;
-
-pub(crate) fn as_single_task(state: SessionState) -> SessionState {
-    let mut state = with_partitions(state, 1);
-    state.config_mut().set_extension(Arc::new(SingleTask));
-    state
-}
-
-/// False for a state that has one task only because the machine has one core.
-pub(super) fn is_single_task(state: &SessionState) -> bool {
-    state.config().get_extension::<SingleTask>().is_some()
+/// How many tasks a plan may have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Tasks {
+    All,
+    /// One that keeps the row order, also on a cluster.
+    One,
 }
 
 pub(super) fn prefers_single_task(plan: &LogicalPlan, len_max_bytes: usize) -> bool {
@@ -121,10 +111,8 @@ fn series_len(scan: &TableScan) -> Option<u64> {
 
 fn stored_bytes(scan: &TableScan) -> u64 {
     let Ok(provider) = source_as_provider(&scan.source) else { return u64::MAX };
-    let Some(table) = provider.downcast_ref::<MemTable>() else {
-        return file_bytes(provider.as_ref()).unwrap_or(0);
-    };
-    let partitions = table.batches.iter().filter_map(|partition| partition.try_read().ok());
-    let rows = partitions.map(|batches| batches.iter().map(RecordBatch::num_rows).sum::<usize>());
-    rows.sum::<usize>() as u64 * ROW_BYTES
+    match provider.is::<MemTable>() {
+        true => count_rows(provider.as_ref()).unwrap_or(0) as u64 * ROW_BYTES,
+        false => file_bytes(provider.as_ref()).unwrap_or(0),
+    }
 }

@@ -14,11 +14,13 @@ use swath_sql::ast::Query;
 use swath_sql::binder::references;
 use swath_sql::params::Params;
 use swath_sql::parser::location_parameters::unmark;
-use swath_sql::parser::{self, with_stack};
+use swath_sql::parser::{self, with_stack_for};
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::{complexity_limits, error_span, unsupported};
 
 use super::materialized_view::Refresh;
+use super::scope::{Scope, apply_scope};
+use crate::catalog::session_catalog::SessionCatalog;
 use crate::runtime::session_runtime::SessionRuntime;
 use crate::runtime::update_check::UpdateCheck;
 
@@ -33,8 +35,12 @@ pub struct Statement {
     pub(crate) text: Arc<str>,
     /// Its number among the statements of that text, if it was parsed from there.
     pub(crate) index: Option<usize>,
+    /// False if it was parsed from a text without `$` and `?`.
+    pub(crate) has_parameter_marks: bool,
     /// Its own part of that text, if it defines a view or a macro.
     pub(crate) source: Option<Arc<str>>,
+    /// A bound of the depth of its syntax. `usize::MAX` if it is not as it was parsed.
+    pub(crate) token_count: usize,
     /// Its share of the time that the text took to parse.
     pub(crate) parsed_in: Duration,
     /// Set if it is the query of a materialized view.
@@ -85,7 +91,9 @@ impl Statement {
             parsed,
             text,
             index: None,
+            has_parameter_marks: true,
             source: None,
+            token_count: usize::MAX,
             parsed_in: Duration::ZERO,
             refresh: None,
             mode: Mode::Run,
@@ -99,33 +107,52 @@ impl Statement {
         Statement::new(query.into(), "".into())
     }
 
+    /// A copy that is made with enough stack, whatever the caller's thread has.
+    pub(crate) fn copy(&self) -> Self {
+        with_stack_for(self.token_count, || self.clone())
+    }
+
+    /// Changes its syntax in a way that makes it no more than a little deeper.
+    pub(crate) fn rewrite<T>(&mut self, rewrite: impl FnOnce(&mut SqlStatement) -> T) -> T {
+        with_stack_for(self.token_count, || rewrite(&mut self.parsed))
+    }
+
+    /// Replaces the names of a scope.
+    pub(crate) fn apply_scope(&mut self, scope: &Scope, catalog: &SessionCatalog) {
+        if apply_scope(scope, catalog, &mut self.parsed, self.token_count) > 0 {
+            self.token_count = usize::MAX;
+        }
+    }
+
     /// Only the text of a parsed query can tell that it has none.
     pub(crate) fn may_have_parameters(&self) -> bool {
-        !matches!(self.parsed, SqlStatement::Query(_))
-            || self.index.is_none()
-            || self.text.contains(['$', '?'])
+        !matches!(self.parsed, SqlStatement::Query(_)) || self.has_parameter_marks
     }
 
     /// Parses a text within the planning limit of a session.
     pub(crate) fn parse_all(sql: &str, runtime: &SessionRuntime) -> Result<Vec<Statement>> {
         let started = std::time::Instant::now();
         complexity_limits::check_len(sql, runtime.settings().planning_limit)?;
-        with_stack(|| {
-            let statements = parser::parse(sql)?;
+        let (statements, token_counts): (Vec<_>, Vec<_>) =
+            parser::parse_counted(sql)?.into_iter().unzip();
+        with_stack_for(token_counts.iter().copied().max().unwrap_or(0), || {
             for (idx, statement) in statements.iter().enumerate() {
                 unsupported::check(statement)
                     .map_err(|it| error_span::locate(it, sql, Some(idx)))?;
             }
             let text: Arc<str> = sql.into();
             let parsed_in = started.elapsed().div_f64(statements.len().max(1) as f64);
+            let has_parameter_marks = sql.contains(['$', '?']);
             let defines = statements.iter().any(SqlStatement::is_definition);
             let sources = if defines { parser::split_statements(sql) } else { Vec::new() };
             let statement = |(idx, parsed): (usize, SqlStatement)| Statement {
                 index: Some(idx),
+                has_parameter_marks,
                 source: sources
                     .get(idx)
                     .filter(|_| parsed.is_definition())
                     .map(|it| Arc::from(*it)),
+                token_count: token_counts[idx],
                 parsed_in,
                 ..Statement::new(parsed, Arc::clone(&text))
             };
@@ -137,13 +164,13 @@ impl Statement {
     /// `$day`, and `1` for `$1` or the first `?`. A variable of the session can also supply one.
     /// Those that stand for a location or a BATCH name come first.
     pub fn parameters(&self) -> Vec<String> {
-        with_stack(|| references::parameters(&self.parsed))
+        with_stack_for(self.token_count, || references::parameters(&self.parsed))
     }
 
     /// The distinct unqualified names of the tables and views that it reads, as written but without
     /// quotes. CTEs, locations and table functions are not included.
     pub fn table_names(&self) -> Vec<String> {
-        with_stack(|| references::table_names(&self.parsed))
+        with_stack_for(self.token_count, || references::table_names(&self.parsed))
     }
 
     /// The same statement, which returns batches of this schema or fails before its first row with

@@ -1,26 +1,27 @@
 //! Execution of a statement: starts it under its limits, and streams or writes its batches.
 
 mod admission;
+mod direct;
 mod final_error;
 pub(crate) mod forward;
 mod retry;
 mod suspended;
 
 use std::sync::Arc;
+use std::task::Poll;
 use std::thread::ThreadId;
 
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::Schema;
-use futures::StreamExt;
+use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use swath_common::error::{Error, Result};
 use swath_optimizer::{thresholds, trace};
 use swath_output::Sheets;
 use swath_sql::error_span;
 use swath_sql::params::Params;
-use swath_sql::parser::with_stack;
+use swath_sql::parser::with_stack_for;
 use swath_sql::statement::Statement as SqlStatement;
-use swath_sql::statement::prepare::PreparedAction;
 use tokio::sync::{mpsc, oneshot};
 
 use self::forward::forward_batches;
@@ -30,12 +31,13 @@ use super::catalog::session_catalog::SessionCatalog;
 use super::planner::expected_schema::conform_result;
 use super::planner::nested::{Inherited, StartNested};
 use super::planner::opener::DatasetOpener;
-use super::planner::scope::{Scope, apply_scope};
+use super::planner::scope::Scope;
 use super::planner::statement::{Mode, Statement};
 use super::planner::{Planned, Planner};
-use super::results::answer::AnswerStream;
-use super::runtime::batches::catch_panic;
+use super::results::answer::{AnswerKind, AnswerStream};
+use super::runtime::batches::{Batches, catch_panic};
 use super::runtime::cancel::Cancellation;
+use super::runtime::direct::{self as direct_path, move_to_pool};
 use super::runtime::executor::Executor;
 use super::runtime::handle::{Handle, OutputPath};
 use super::runtime::idle::IdleMemory;
@@ -43,9 +45,9 @@ use super::runtime::planning_timeout::PlanningTimer;
 use super::runtime::read_set::ReadSet;
 use super::runtime::sampling::{fail_unless_confirmed, prepare_delivery};
 use super::runtime::session_runtime::SessionRuntime;
-use super::runtime::shared::done;
+use super::runtime::shared::{block_on, done};
 use super::runtime::statement_order::Role;
-use super::runtime::watchdog::{memory_exceeded, run_watchdog};
+use super::runtime::watchdog::{run_watchdog, supervise};
 use super::runtime::workers::Lease;
 use super::statements::dispatch;
 use super::write::overwrite_check::OverwriteCheck;
@@ -86,7 +88,7 @@ impl StartNested for Runner {
     fn parse(&self, sql: &str) -> Result<Vec<Statement>> {
         let mut statements = Statement::parse_all(sql, &self.session.runtime)?;
         for statement in &mut statements {
-            apply_scope(&self.session.scope, &self.session.catalog, &mut statement.parsed);
+            statement.apply_scope(&self.session.scope, &self.session.catalog);
         }
         Ok(statements)
     }
@@ -143,13 +145,16 @@ impl Runner {
         self.run(Attempts::new(self, statement, params), cancellation).await
     }
 
-    /// Runs a statement on the engine's threads, until it releases its first rows.
+    /// Runs a statement until it releases its first rows: on the direct path if it can, and otherwise
+    /// on the engine's threads.
     async fn run(&self, attempts: Attempts, cancellation: Cancellation) -> Result<AnswerStream> {
         let statement = &attempts.statement;
         let (text, index) = (Arc::clone(&statement.text), statement.index);
         let origin = self.describe_origin(&statement.parsed);
         let SessionParts { catalog, runtime, .. } = &self.session;
         let role = self.find_role(statement);
+        let is_to_file = cancellation.handle.output_file().is_some();
+        let direct_token_count = self.measure_if_direct(statement).filter(|_| !is_to_file);
         let timer = PlanningTimer::after_parsing(
             statement.parsed_in,
             runtime.settings().planning_limit,
@@ -162,24 +167,10 @@ impl Runner {
         let runner = Runner { lease: Some(Arc::clone(&lease)), ..self.clone() };
         let bounds = (cancellation.clone(), timer.clone());
         // The future is large, and would be copied into each one that wraps it.
-        let work = Box::pin(runner.run_in_turn((role, predecessors), attempts, bounds));
-        let engine = Arc::clone(runtime.engine());
+        let mut work =
+            Box::pin(catch_panic(runner.run_in_turn((role, predecessors), attempts, bounds)));
         let written = matches!(role, Role::Write | Role::Import).then(|| Arc::downgrade(catalog));
-        // The statement may not notice a cancellation for a while; its caller does not wait for
-        // that.
-        let work = async move {
-            let started = tokio::select! {
-                biased;
-                started = done(Some(lease.spawn(catch_panic(work)))) => {
-                    started.and_then(|started| started?).map_err(|error| lease.explain(error))
-                }
-                error = cancellation.after(timer.wait_for_timeout()) => Err(lease.fail(error)),
-                error = cancellation.ignored() => Err(lease.fail(error)),
-                error = cancellation.after(memory_exceeded(&engine, &lease)) => {
-                    cancellation.request_stop().await;
-                    Err(lease.fail(error))
-                }
-            };
+        let end_turn = move |started: Result<AnswerStream>| {
             // Within the turn, so that a COMMIT that waits for it sees the failure.
             if let Some(catalog) = written.filter(|_| started.is_err()).and_then(|it| it.upgrade())
             {
@@ -188,7 +179,18 @@ impl Runner {
             drop(turn);
             started
         };
-        let started = done(runtime.engine().workers.wait(work)).await;
+        let polled = direct_token_count.map_or(Poll::Pending, |token_count| {
+            let _runtime = lease.enter();
+            with_stack_for(token_count, || direct_path::poll_here(work.as_mut()))
+        });
+        let started = match polled {
+            Poll::Ready(started) => Ok(end_turn(started.flatten())),
+            Poll::Pending => {
+                let engine = Arc::clone(runtime.engine());
+                let supervised = supervise(work, (cancellation, timer), engine, lease);
+                done(runtime.engine().workers.wait(supervised.map(end_turn))).await
+            }
+        };
         stop_on_drop.disarm();
         started?
             .map(|stream| stream.with_origin(origin))
@@ -197,13 +199,8 @@ impl Runner {
 
     fn describe_origin(&self, statement: &SqlStatement) -> Origin {
         let SessionParts { catalog, runtime, .. } = &self.session;
-        let gives_count = match statement {
-            // Copying a syntax tree is recursive, and the caller's stack may be small.
-            SqlStatement::Prepared(action @ PreparedAction::Run(..)) => with_stack(|| {
-                catalog.apply_prepared(action).ok().flatten().is_some_and(|run| run.gives_count())
-            }),
-            other => other.gives_count(),
-        };
+        let executed = catalog.find_executed(statement);
+        let gives_count = executed.as_ref().map_or(statement, |it| &it.statement).gives_count();
         let row_group_len_max_bytes = Some(runtime.row_group_len_max_bytes());
         Origin { gives_count, thread_count: runtime.thread_count(), row_group_len_max_bytes }
     }
@@ -262,15 +259,19 @@ impl Runner {
                 }
                 planned
             };
-            let planned: Planned = tokio::runtime::Handle::current()
-                .block_on(cancellation.bounded(Box::pin(planning)))?;
+            let planned: Planned = block_on_planning(Box::pin(planning), &cancellation)?;
             planned.plan.iter().for_each(trace::record_operators);
             Ok::<Planned, Error>(planned)
         };
         let plan = || thresholds::with_divisor(settings.threshold_divisor, plan);
+        let plan = || trace::collect(traced, plan);
         // Planning does not yield, so the runtime moves this thread's other tasks elsewhere.
-        let mut planned = tokio::task::block_in_place(|| trace::collect(traced, plan))?;
+        let mut planned =
+            if direct_path::is_on() { plan() } else { tokio::task::block_in_place(plan) }?;
         if !planner.executor.cancellation.commit_point.is_passed() {
+            if direct_path::is_abandoned() {
+                direct_path::abandon()?;
+            }
             planner.executor.timer.check()?;
             if let Mode::Expect(schema) = &statement.mode
                 && !planned.is_written
@@ -284,15 +285,38 @@ impl Runner {
             let finished = AnswerStream::finished(schema, kind, ready, &planner.executor);
             return Ok(finished.with_types(types));
         };
+        let is_bounded = direct_path::is_bounded();
+        if !is_bounded {
+            move_to_pool().await;
+        }
         // Nobody sees the rows in a file until the statement has ended, so it can always restart.
         let output = planner.executor.cancellation.handle.output_file();
         let is_hidden = self.depth == 0 && output.is_some_and(|output| output.is_atomic);
         let deliver = (!is_hidden).then(|| prepare_delivery(&plan, &planner.executor));
         let batches = planner.executor.execute(plan, Arc::clone(&schema)).await?;
-        let mut batches = match deliver {
+        let batches = match deliver {
             Some(deliver) => deliver(batches),
             None => fail_unless_confirmed(batches, planner.executor.files.clone()),
         };
+        let stream = if is_bounded {
+            let batches: Vec<RecordBatch> = batches.try_collect().await?;
+            let len_bytes = batches.iter().map(RecordBatch::get_array_memory_size).sum();
+            let idle = IdleMemory::new(&self.session.runtime, 0, len_bytes);
+            AnswerStream::finished(schema, kind, batches, &planner.executor).with_idle_memory(idle)
+        } else {
+            self.stream(schema, kind, batches, planner).await?
+        };
+        Ok(stream.with_types(types))
+    }
+
+    /// Waits for the first batch, and leaves the others to a task.
+    async fn stream(
+        &self,
+        schema: SchemaRef,
+        kind: AnswerKind,
+        mut batches: Batches,
+        planner: &Planner<'_>,
+    ) -> Result<AnswerStream> {
         let first = batches.next().await.transpose()?;
         let (sender, receiver) = mpsc::channel(BATCHES_WAITING_MAX);
         let engine = Arc::clone(self.session.runtime.engine());
@@ -308,7 +332,23 @@ impl Runner {
         let forward =
             forward_batches(first, batches, sender, running, executor, inputs, Arc::clone(&lease));
         drop(lease.spawn(forward));
-        let stream = AnswerStream::new(schema, kind, receiver, &planner.executor);
-        Ok(stream.with_types(types).with_idle_memory(idle))
+        Ok(AnswerStream::new(schema, kind, receiver, &planner.executor).with_idle_memory(idle))
     }
+}
+
+/// Runs planning, which cannot move to another thread. On the direct path, it may not wait either.
+fn block_on_planning(
+    planning: impl Future<Output = Result<Planned>>,
+    cancellation: &Cancellation,
+) -> Result<Planned> {
+    if !direct_path::is_on() {
+        return tokio::runtime::Handle::current().block_on(cancellation.bounded(planning));
+    }
+    let mut planning = std::pin::pin!(planning);
+    planning.as_mut().now_or_never().unwrap_or_else(|| {
+        if !cancellation.commit_point.is_passed() {
+            direct_path::abandon()?;
+        }
+        block_on(planning)
+    })
 }

@@ -30,6 +30,7 @@ use crate::results::answer::AnswerStream;
 use crate::results::restart::Restart;
 use crate::runtime::batches::catch_panic;
 use crate::runtime::cancel::Cancellation;
+use crate::runtime::direct;
 use crate::runtime::executor::Executor;
 use crate::runtime::moment::Findings;
 use crate::runtime::planning_timeout::PlanningTimer;
@@ -163,9 +164,13 @@ impl Attempts {
             return self.count(Cause::LateDialect);
         }
         let engine = session.runtime.engine();
-        let note = session.opener.record_mismatch(error, sources, &self.streams, engine)?;
+        let record = |found| session.opener.record_mismatch(found, sources, &self.streams, engine);
+        let notes = Vec::from_iter(error.type_mismatches().filter_map(record));
+        if notes.is_empty() {
+            return None;
+        }
         let cause = self.count(Cause::NarrowType)?;
-        self.widened.push(note);
+        self.widened.extend(notes);
         self.first_mismatch.get_or_insert_with(|| error.clone());
         Some(cause)
     }
@@ -222,7 +227,14 @@ impl Runner {
                 Ok(stream) => return Ok(stream),
                 Err(error) => error,
             };
+            let is_abandoned = direct::is_abandoned();
+            // Explaining an error may take long.
+            direct::move_to_pool().await;
             cancellation.commit_point.reopen();
+            if is_abandoned {
+                cancellation.handle.watch(None);
+                continue;
+            }
             // Only the enclosing statement can take another moment.
             let has_lost_moment =
                 self.inherited.moment.is_some() && error.is_transient() && !error.is_conflict();

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use futures::future::BoxFuture;
 use swath_common::error::{Error, Result};
 use swath_sql::locations::sources::Source;
-use swath_sql::parser::with_stack;
+use swath_sql::parser::with_stack_for;
 
 use super::retry::Attempts;
 use super::{Runner, SessionParts};
@@ -77,6 +77,8 @@ impl Resume for Suspended {
 impl Drop for Suspended {
     fn drop(&mut self) {
         // Dropping a syntax tree is recursive, and the consumer's stack may be small.
-        with_stack(|| drop(self.attempts.take()));
+        if let Some(attempts) = self.attempts.take() {
+            with_stack_for(attempts.statement.token_count, || drop(attempts));
+        }
     }
 }

@@ -4,9 +4,10 @@
 //! statement does. The last copy is therefore kept for as long as the functions stay the same.
 
 use std::collections::HashMap;
-use std::ops::Deref;
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
+use datafusion::common::config::ConfigOptions;
 use datafusion::execution::SessionState;
 use datafusion::prelude::SessionContext;
 use parking_lot::Mutex;
@@ -16,11 +17,14 @@ use swath_functions::bounds::Bounds;
 #[derive(Default)]
 pub(super) struct SpareState(Mutex<Option<(SessionState, Vec<usize>)>>);
 
-/// The state of the session at one time. It becomes the spare again when it is dropped.
+/// The state of the session at one time. It becomes the spare again when it is dropped, so only its
+/// configuration may be changed in place.
 pub(crate) struct BorrowedState<'a> {
     state: Option<SessionState>,
     functions: Vec<usize>,
-    spare: &'a SpareState,
+    /// The settings of the session at that time.
+    pub(crate) settings: Arc<ConfigOptions>,
+    spare: Option<&'a SpareState>,
 }
 
 impl SpareState {
@@ -38,12 +42,21 @@ impl SpareState {
         };
         state.mark_start_execution();
         truncate_start_time(&mut state);
-        BorrowedState { state: Some(bounds.apply(state)), functions, spare: self }
+        bounds.apply_to(&mut state);
+        let settings = Arc::clone(session.config_options());
+        BorrowedState { state: Some(state), functions, settings, spare: Some(self) }
+    }
+}
+
+impl BorrowedState<'_> {
+    /// Replaces the state by one with other rules, which no later statement gets.
+    pub(crate) fn replace(&mut self, state: SessionState) {
+        (self.state, self.spare) = (Some(state), None);
     }
 }
 
 /// As in PostgreSQL and DuckDB, `now()` has microseconds, which every Parquet reader accepts.
-pub(crate) fn truncate_start_time(state: &mut SessionState) {
+fn truncate_start_time(state: &mut SessionState) {
     let start = &mut state.execution_props_mut().query_execution_start_time;
     *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
 }
@@ -66,9 +79,17 @@ impl Deref for BorrowedState<'_> {
     }
 }
 
+impl DerefMut for BorrowedState<'_> {
+    fn deref_mut(&mut self) -> &mut SessionState {
+        self.state.as_mut().expect("only dropping takes the state")
+    }
+}
+
 impl Drop for BorrowedState<'_> {
     fn drop(&mut self) {
         let functions = std::mem::take(&mut self.functions);
-        *self.spare.0.lock() = self.state.take().map(|state| (state, functions));
+        if let Some(spare) = self.spare {
+            *spare.0.lock() = self.state.take().map(|state| (state, functions));
+        }
     }
 }

@@ -21,6 +21,7 @@ use swath_formats::source_file::StreamSource;
 use swath_output::OutputFile;
 use swath_storage::sandbox::Sandbox;
 
+use super::handle::EndedPlans;
 use super::remote::Remote;
 use super::shared::Inner;
 use super::table_directory::TableDirectory;
@@ -372,6 +373,7 @@ impl EngineBuilder {
         )?;
         Ok(Arc::new(Inner {
             workers,
+            ended_plans: EndedPlans::default(),
             idle_pool: super::idle::new_pool(self.memory_bytes(), &environment.memory_pool),
             environment,
             column_cache,

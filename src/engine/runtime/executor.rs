@@ -27,6 +27,7 @@ use swath_optimizer::trace;
 use super::batches::Batches;
 use super::borrowed_state::BorrowedState;
 use super::cancel::Cancellation;
+use super::direct;
 use super::handle::{Handle, PlanRelease, Running, WatchedPlan};
 use super::moment::Moment;
 use super::planning_timeout::PlanningTimer;
@@ -100,10 +101,11 @@ impl Executor {
     }
 
     /// What a plan of the statement is executed with. Copying the functions takes long, and a plan
-    /// that only returns batches cannot need them.
+    /// that only returns batches, or runs on the direct path, cannot need them.
     pub(crate) fn task_context(&self, plan: &Arc<dyn ExecutionPlan>) -> Arc<TaskContext> {
         let source = plan.downcast_ref::<DataSourceExec>().map(DataSourceExec::data_source);
-        let has_functions = !source.is_some_and(|source| source.is::<MemorySourceConfig>());
+        let has_functions =
+            !direct::is_on() && !source.is_some_and(|source| source.is::<MemorySourceConfig>());
         let (bounds, budget) = (self.bounds.clone(), Arc::clone(&self.scan_budget));
         self.runtime.task_context_within(bounds, budget, has_functions)
     }
@@ -179,7 +181,7 @@ impl Executor {
         self.cancellation.handle.watch(Some(Running {
             plan: WatchedPlan::Live(Arc::clone(physical)),
             notes: self.notes.clone(),
-            memory: Arc::clone(self.runtime.task_context().memory_pool()),
+            memory: self.runtime.memory_pool(),
             started: self.started,
             remote: progress.clone(),
         }));
@@ -191,6 +193,7 @@ impl Executor {
         &self,
         physical: Arc<dyn ExecutionPlan>,
     ) -> Result<(Arc<dyn ExecutionPlan>, PlanRelease)> {
+        direct::require_bounded()?;
         let progress = RemoteProgress::default();
         let release = self.watch(&physical, &progress)?;
         Ok((self.remote.submit(physical, &self.runtime, &self.notes, &progress)?, release))

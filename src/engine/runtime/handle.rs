@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use super::allocations::Account;
 use super::shared::Inner;
 
-/// How long a handle keeps a plan that has ended. Most handles are dropped sooner, and then their
+/// The longest that a handle keeps a plan that has ended. Most handles are dropped sooner, and then their
 /// metrics need not be collected.
 const RELEASE_DELAY: Duration = Duration::from_millis(20);
 
@@ -71,32 +71,52 @@ impl WatchedPlan {
 /// Dropping it makes a handle replace a plan by its last metrics. Operators such as joins own the
 /// tasks that compute their shared input, so those run for as long as the plan exists.
 pub(crate) struct PlanRelease {
-    handle: Weak<HandleState>,
-    plan: Weak<dyn ExecutionPlan>,
-    pool: tokio::runtime::Handle,
+    plan: EndedPlan,
     engine: Arc<Inner>,
 }
 
+#[derive(Debug, Clone)]
+struct EndedPlan {
+    handle: Weak<HandleState>,
+    plan: Weak<dyn ExecutionPlan>,
+    pool: tokio::runtime::Handle,
+}
+
+/// The plans of an engine that wait for their release. They share one timer, because starting it
+/// wakes a thread.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct EndedPlans(Arc<Mutex<Vec<EndedPlan>>>);
+
 impl PlanRelease {
     pub(crate) fn new(handle: &Handle, plan: &Arc<dyn ExecutionPlan>, engine: &Arc<Inner>) -> Self {
-        PlanRelease {
+        let plan = EndedPlan {
             handle: Arc::downgrade(&handle.0),
             plan: Arc::downgrade(plan),
             pool: tokio::runtime::Handle::current(),
-            engine: Arc::clone(engine),
-        }
+        };
+        PlanRelease { plan, engine: Arc::clone(engine) }
     }
 }
 
 impl Drop for PlanRelease {
     fn drop(&mut self) {
-        let (handle, plan, pool) = (self.handle.clone(), self.plan.clone(), self.pool.clone());
-        drop(self.engine.workers.wait(async move {
-            tokio::time::sleep(RELEASE_DELAY).await;
-            if let Some(handle) = handle.upgrade() {
+        let mut waiting = self.engine.ended_plans.0.lock();
+        waiting.push(self.plan.clone());
+        if waiting.len() == 1 {
+            drop(self.engine.workers.wait(self.engine.ended_plans.clone().release_soon()));
+        }
+    }
+}
+
+impl EndedPlans {
+    async fn release_soon(self) {
+        tokio::time::sleep(RELEASE_DELAY).await;
+        let waiting = std::mem::take(&mut *self.0.lock());
+        for EndedPlan { handle, plan, pool } in waiting {
+            if let Some(handle) = handle.upgrade().filter(|_| plan.strong_count() > 0) {
                 drop(pool.spawn_blocking(move || release_plan(&handle, &plan)));
             }
-        }));
+        }
     }
 }
 

@@ -44,7 +44,7 @@ impl IdleMemory {
         let (None, Some(runtime)) = (&self.reservation, self.runtime.upgrade()) else {
             return Ok(());
         };
-        let reserved_bytes = runtime.task_context().memory_pool().reserved();
+        let reserved_bytes = runtime.memory_pool().reserved();
         let engine = runtime.engine();
         let limit_bytes = engine.options.memory_bytes() / MEMORY_DIVISOR;
         let len_bytes = self.allocated_bytes.saturating_sub(reserved_bytes) + self.batch_bytes;

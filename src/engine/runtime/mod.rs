@@ -9,6 +9,7 @@ pub(super) mod builder;
 pub(super) mod cancel;
 pub(super) mod config;
 pub(super) mod databases;
+pub(super) mod direct;
 pub(super) mod executor;
 pub(super) mod handle;
 pub(super) mod idle;

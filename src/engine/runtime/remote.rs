@@ -37,18 +37,19 @@ impl Remote {
         Remote { cluster: self.cluster.map(|it| it.for_statement(script, index)), ..self }
     }
 
-    /// The state that plans for the cluster, with a single task or one for each of its cores.
+    /// The state that plans for the cluster, if there is one, with a single task or one for each of
+    /// its cores.
     pub(crate) async fn planning(
         &self,
-        state: SessionState,
+        state: &SessionState,
         is_single_task: bool,
-    ) -> Result<SessionState> {
+    ) -> Result<Option<SessionState>> {
         use datafusion::execution::session_state::SessionStateBuilder;
         use swath_common::error::Error;
 
         use super::planning_timeout::TimerCheck;
 
-        let Some(cluster) = &self.cluster else { return Ok(state) };
+        let Some(cluster) = &self.cluster else { return Ok(None) };
         let cores: u32 = cluster.members().await?.iter().map(|member| member.cores).sum();
         if cores == 0 {
             let address = cluster.address();
@@ -62,11 +63,11 @@ impl Remote {
         let logical = swath_cluster::optimizer_rules(state.optimizers());
         let physical = swath_cluster::physical_rules();
         let physical = TimerCheck::before_each(physical, &(Arc::new(TimerCheck) as _));
-        Ok(SessionStateBuilder::new_from_existing(state)
+        let builder = SessionStateBuilder::new_from_existing(state.clone())
             .with_config(config)
             .with_optimizer_rules(logical)
-            .with_physical_optimizer_rules(physical)
-            .build())
+            .with_physical_optimizer_rules(physical);
+        Ok(Some(builder.build()))
     }
 
     /// The plan with the operators that executors choose.
@@ -134,10 +135,10 @@ impl Remote {
 
     pub(crate) async fn planning(
         &self,
-        state: SessionState,
+        _: &SessionState,
         _is_single_task: bool,
-    ) -> Result<SessionState> {
-        Ok(state)
+    ) -> Result<Option<SessionState>> {
+        Ok(None)
     }
 
     pub(crate) fn inspector(&self, _: &SessionRuntime) -> Option<Arc<dyn RemoteInspector>> {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::{DiskManager, TaskContext};
 use datafusion::prelude::SessionContext;
@@ -18,6 +19,7 @@ use swath_exec::resources::held_max_bytes;
 use swath_exec::resources::{SpillDirectory, spill_to};
 use swath_exec::spill::LowMemoryMode;
 use swath_functions::bounds::Bounds;
+use swath_optimizer::plan_cache::PlanCache;
 
 use super::borrowed_state::{BorrowedState, SpareState};
 use super::config::{limit_sort_reservation, session_state};
@@ -31,6 +33,7 @@ pub(crate) struct SessionRuntime {
     /// Dropped before the engine, whose files it may still hold.
     context: SessionContext,
     spare_state: SpareState,
+    pub(crate) plan_cache: PlanCache,
     engine: Arc<Inner>,
     options: SessionOptions,
     /// Those of the engine, with the secrets and attached databases of this session.
@@ -69,6 +72,7 @@ impl SessionRuntime {
             context,
             storage,
             spare_state: SpareState::default(),
+            plan_cache: PlanCache::default(),
             engine,
             options,
             lowered_memory: Mutex::default(),
@@ -223,6 +227,11 @@ impl SessionRuntime {
         Bounds::new(limit, held_max_bytes(limit))
     }
 
+    pub(crate) fn memory_pool(&self) -> Arc<dyn MemoryPool> {
+        let lowered = self.lowered_memory.lock().as_ref().map(|(_, lowered)| Arc::clone(lowered));
+        Arc::clone(&lowered.unwrap_or_else(|| self.context.runtime_env()).memory_pool)
+    }
+
     /// The memory, disk and settings of the session, for work that looks up no function.
     pub(crate) fn task_context(&self) -> Arc<TaskContext> {
         self.task_context_within(self.bounds(), Arc::default(), false)
@@ -299,8 +308,8 @@ impl SessionRuntime {
     }
 
     pub(crate) fn settings(&self) -> Settings {
-        let config = self.context.copied_config();
-        config.options().extensions.get::<Settings>().cloned().unwrap_or_default()
+        let state = self.context.state_ref();
+        state.read().config_options().extensions.get::<Settings>().cloned().unwrap_or_default()
     }
 
     /// The value of `current_user`. A restricted session serves a client whose name only the server

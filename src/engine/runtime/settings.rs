@@ -44,6 +44,10 @@ pub(crate) struct Settings {
     pub(crate) immediate_file_writes: bool,
     /// The size below which one task runs a statement whose row order is visible.
     pub(crate) single_task_bytes: usize,
+    /// The work up to which a plan is [small](swath_optimizer::small_plan).
+    pub(crate) small_plan_bytes: usize,
+    /// Whether optimized plans are reused.
+    pub(crate) plan_cache: bool,
     /// Divides the size thresholds of the optimizer.
     pub(crate) threshold_divisor: u32,
 }
@@ -63,6 +67,8 @@ impl Default for Settings {
             duckdb_names: false,
             immediate_file_writes: false,
             single_task_bytes: 32 << 20,
+            small_plan_bytes: 64 << 20,
+            plan_cache: true,
             threshold_divisor: 1,
         }
     }
@@ -149,6 +155,10 @@ struct Given<'a> {
 impl Given<'_> {
     fn invalid(self, valid: &str) -> Error {
         invalid_value(self.key, self.text, valid)
+    }
+
+    fn to_size(self) -> Result<usize, Error> {
+        if self.text == "0" { Ok(0) } else { parse_bytes(self.text) }
     }
 
     fn to_switch(self) -> Result<bool, Error> {
@@ -265,11 +275,24 @@ const DECLARED: &[Declaration] = &[
         description: "Input size below which a statement whose row order is visible runs as one task",
         show: |settings| settings.single_task_bytes.to_string(),
         set: |settings, given| {
-            settings.single_task_bytes =
-                if given.text == "0" { 0 } else { parse_bytes(given.text)? };
+            settings.single_task_bytes = given.to_size()?;
             Ok(())
         },
     },
+    Declaration {
+        name: "small_plan_bytes",
+        description: "Work up to which a plan over tables in memory runs as one task, on the calling thread",
+        show: |settings| settings.small_plan_bytes.to_string(),
+        set: |settings, given| {
+            settings.small_plan_bytes = given.to_size()?;
+            Ok(())
+        },
+    },
+    switch!(
+        "plan_cache",
+        plan_cache,
+        "Reuse the optimized plans of statements over tables in memory"
+    ),
     Declaration {
         name: "threshold_divisor",
         description: "For tests: divide the input sizes at which optimizer rules choose another plan",

@@ -16,11 +16,14 @@ use tokio::task::JoinHandle;
 
 use super::allocations::spawn_blocking;
 use super::builder::EngineBuilder;
+use super::direct;
+use super::handle::EndedPlans;
 use super::workers::Workers;
 
 #[derive(Debug)]
 pub(crate) struct Inner {
     pub(crate) workers: Workers,
+    pub(crate) ended_plans: EndedPlans,
     pub(crate) environment: Arc<RuntimeEnv>,
     /// The part of its memory pool that results with a paused reader may have.
     pub(crate) idle_pool: Arc<dyn MemoryPool>,
@@ -81,9 +84,13 @@ pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
     pollster::block_on(tokio::task::unconstrained(work))
 }
 
-/// Runs work that blocks, without stalling other tasks.
+/// Runs work that blocks, without stalling other tasks. On the direct path, it can only change
+/// the rows of a small plan in memory.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
+    if direct::is_on() {
+        return direct::require_bounded().and_then(|()| work());
+    }
     done(Some(spawn_blocking(work))).await?
 }

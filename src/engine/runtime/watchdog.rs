@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use swath_common::error::Error;
+use swath_common::error::{Error, Result};
 use swath_common::platform::usage::{RELEASE_FREE_MEMORY, resident_bytes};
 use swath_common::units::format_bytes;
 use swath_exec::resources::{
@@ -14,13 +14,36 @@ use tokio::sync::{mpsc, oneshot};
 use super::allocations::Account;
 use super::batches::Message;
 use super::cancel::Cancellation;
-use super::shared::Inner;
+use super::planning_timeout::PlanningTimer;
+use super::shared::{Inner, done};
 use super::workers::Lease;
 
 /// How many checks to wait for freed memory to leave the process, before another statement fails.
 const RELEASE_POLLS: usize = 10;
 /// After this many checks, growth that no account explains is blamed on a statement that computes.
 const UNCOUNTED_POLLS: usize = 100;
+
+/// Runs a statement in its thread pool until it releases its first rows. It may not notice a
+/// cancellation for a while; its caller does not wait for that.
+pub(crate) async fn supervise<T: Send + 'static>(
+    statement: impl Future<Output = Result<Result<T>>> + Send + 'static,
+    (cancellation, timer): (Cancellation, PlanningTimer),
+    engine: Arc<Inner>,
+    lease: Arc<Lease>,
+) -> Result<T> {
+    tokio::select! {
+        biased;
+        started = done(Some(lease.spawn(statement))) => {
+            started.flatten().flatten().map_err(|error| lease.explain(error))
+        }
+        error = cancellation.after(timer.wait_for_timeout()) => Err(lease.fail(error)),
+        error = cancellation.ignored() => Err(lease.fail(error)),
+        error = cancellation.after(memory_exceeded(&engine, &lease)) => {
+            cancellation.request_stop().await;
+            Err(lease.fail(error))
+        }
+    }
+}
 
 /// Sends an error to the reader of a result if its statement does not stop when it should.
 pub(crate) async fn run_watchdog(
@@ -45,7 +68,7 @@ pub(crate) async fn run_watchdog(
 }
 
 /// Waits until a statement has to fail for memory that no operator counts.
-pub(crate) async fn memory_exceeded(engine: &Inner, lease: &Lease) -> Error {
+async fn memory_exceeded(engine: &Inner, lease: &Lease) -> Error {
     let message = tokio::select! {
         message = resident_memory_exceeded(engine, &lease.account) => message,
         bytes = lease.account.wait_for_rejection() => {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use swath_common::error::{Error, ErrorKind, Result};
 use swath_common::platform::threads::shut_down_runtime;
 use swath_common::platform::usage::RELEASE_FREE_MEMORY;
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Builder, EnterGuard, Handle, Runtime};
 use tokio::task::JoinHandle;
 
 use super::allocations::{Account, charge_task, follow_tasks};
@@ -189,6 +189,11 @@ impl Lease {
         F: Future<Output: Send + 'static> + Send + 'static,
     {
         self.runtime.spawn(charge_task(Some(Arc::clone(&self.account)), Box::pin(work)))
+    }
+
+    /// Gives the timers and the tasks that this thread starts to the pool.
+    pub(crate) fn enter(&self) -> EnterGuard<'_> {
+        self.runtime.enter()
     }
 
     /// An estimate of what the statement holds.

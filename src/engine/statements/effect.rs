@@ -2,7 +2,6 @@
 //!
 //! Read-only sessions depend on it, so a statement that is not known to be harmless is a write.
 
-use swath_sql::parser::with_stack;
 use swath_sql::statement::delegated::DelegatedKind;
 use swath_sql::statement::prepare::PreparedAction;
 use swath_sql::statement::{ObjectKind, Statement as SqlStatement};
@@ -29,11 +28,11 @@ pub(crate) fn effect_of(catalog: &SessionCatalog, statement: &SqlStatement) -> E
     let unless_stored =
         |is_temporary: bool| if is_temporary { Effect::Temporary } else { Effect::Write };
     match statement {
-        SqlStatement::Prepared(action @ PreparedAction::Run(..)) => with_stack(|| {
+        SqlStatement::Prepared(PreparedAction::Run(..)) => {
             // Otherwise the statement fails.
-            let prepared = catalog.apply_prepared(action).ok().flatten();
-            prepared.map_or(Effect::Read, |run| effect_of(catalog, &run))
-        }),
+            let executed = catalog.find_executed(statement);
+            executed.map_or(Effect::Read, |it| effect_of(catalog, &it.statement))
+        }
         // EXPLAIN runs only the queries of a write.
         SqlStatement::Analyze(_)
         | SqlStatement::Explain(_)

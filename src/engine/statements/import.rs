@@ -212,7 +212,7 @@ async fn run_step(planner: &Planner<'_>, step: &Step<'_>) -> Result<()> {
         return Err(step.origin.explain(error));
     }
     let mut statement = step.statement.clone();
-    planner.resolver().apply_name_setting(&mut statement.parsed);
+    planner.resolver().apply_name_setting(&mut statement.parsed, statement.token_count);
     let answer = planner.run_nested(statement, &Params::new()).await;
     answer.map(drop).map_err(|error| step.origin.explain(error))
 }

@@ -8,7 +8,7 @@ use swath_common::sql_type::sql_type_name;
 use swath_common::units::format_bytes;
 use swath_common::zone::canonical_name;
 use swath_optimizer::logical::tie_break;
-use swath_optimizer::passes::with_partitions;
+use swath_optimizer::passes::set_partitions;
 use swath_sql::duckdb_names::find_description;
 use swath_sql::statement::Statement as SqlStatement;
 
@@ -98,9 +98,10 @@ async fn execute_command(
         }
     }
     executor.commit()?;
-    let (state, logical) = catalog.context().execute_logical_plan(command).await?.into_parts();
+    let (mut state, logical) = catalog.context().execute_logical_plan(command).await?.into_parts();
     SessionSchema::replace_new_schemas(catalog.context())?;
-    let plan = with_partitions(state, 1).create_physical_plan(&logical).await?;
+    set_partitions(&mut state, 1);
+    let plan = state.create_physical_plan(&logical).await?;
     let kind = if plan.schema().fields().is_empty() { AnswerKind::Done } else { AnswerKind::Rows };
     Ok(Planned { kind, ..Planned::from_plan(plan, None) })
 }

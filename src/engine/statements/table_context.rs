@@ -19,6 +19,7 @@ use crate::planner::Planner;
 use crate::planner::needs::Unplanned;
 use crate::planner::nested::Inherited;
 use crate::planner::open::OpenTable;
+use crate::runtime::direct;
 use crate::runtime::executor::Executor;
 use crate::table::NewRows;
 use crate::table::context::Context;
@@ -64,7 +65,7 @@ impl Context for Planner<'_> {
     async fn query(&self, query: &LogicalPlan) -> Result<Vec<RecordBatch>> {
         let mut detached = self.detached();
         detached.executor.cancellation = self.executor.cancellation.clone();
-        let plan = detached.physical(self.catalog.context().state(), query).await;
+        let plan = detached.physical(query).await;
         Ok(detached.executor.collect(plan.map_err(Unplanned::into_error)?).await?.concat())
     }
 
@@ -75,6 +76,8 @@ impl Context for Planner<'_> {
     async fn declared(&self, table: &Definition, kind: Declared) -> Result<Option<LogicalPlan>> {
         let values = table.unbound(kind, &self.catalog.context().state_ref().read())?;
         let Some(values) = values else { return Ok(None) };
+        // They may call any function, and no plan shows that.
+        direct::abandon()?;
         // Only a default can read files.
         let is_default = kind == Declared::Defaults;
         let mut planner = if is_default { self.with_inferred_types() } else { self.detached() };

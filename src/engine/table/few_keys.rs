@@ -10,20 +10,21 @@ use datafusion::catalog::TableProvider;
 use datafusion::common::ScalarValue;
 use swath_common::error::Result;
 use swath_exec::array_bounds::ArrayBounds;
+use swath_optimizer::memory_tables::read_batches;
 
-use super::memory::as_mem_table;
+use crate::catalog::zoned_table::ZonedTable;
 
 /// Each new row costs a pass over a key column, so a join is faster for more of them.
 pub(super) const NEW_ROWS_MAX: usize = 8;
 
 /// Whether no row of `keys` equals another, or the columns of these names in a row of `table`. False
 /// also if that is not known.
-pub(super) async fn are_all_new(
+pub(super) fn are_all_new(
     keys: &RecordBatch,
     table: &Arc<dyn TableProvider>,
     bounds: &ArrayBounds,
 ) -> Result<bool> {
-    let Some(table) = as_mem_table(table) else { return Ok(false) };
+    let table = ZonedTable::stored(table);
     let schema = table.schema();
     let positions = keys.schema_ref().fields().iter().map(|key| {
         let (position, field) = schema.column_with_name(key.name())?;
@@ -31,22 +32,21 @@ pub(super) async fn are_all_new(
             .then_some(position)
     });
     let Some(positions) = positions.collect::<Option<Vec<usize>>>() else { return Ok(false) };
-    for row in 0..keys.num_rows() {
-        if has_key(keys.slice(0, row).columns(), keys, row)? {
-            return Ok(false);
-        }
-        let first = ScalarValue::try_from_array(keys.column(0), row)?;
-        for partition in &table.batches {
-            for batch in partition.read().await.iter() {
-                if !bounds.lacks(batch, positions[0], &first)
-                    && has_key(batch.project(&positions)?.columns(), keys, row)?
-                {
+    let search = |batches: &[&RecordBatch]| {
+        for row in 0..keys.num_rows() {
+            if has_key(keys.slice(0, row).columns(), keys, row)? {
+                return Ok(false);
+            }
+            let first = ScalarValue::try_from_array(keys.column(0), row)?;
+            for batch in batches.iter().filter(|it| !bounds.lacks(it, positions[0], &first)) {
+                if has_key(batch.project(&positions)?.columns(), keys, row)? {
                     return Ok(false);
                 }
             }
         }
-    }
-    Ok(true)
+        Ok(true)
+    };
+    read_batches(table.as_ref(), search).unwrap_or(Ok(false))
 }
 
 fn has_equal_bits(data_type: &DataType) -> bool {
@@ -86,7 +86,7 @@ mod tests {
         let table = MemTable::try_new(batches[0].schema(), vec![batches]).expect("a table");
         let table: Arc<dyn TableProvider> = Arc::new(table);
         let bounds = ArrayBounds::default();
-        futures::executor::block_on(are_all_new(keys, &table, &bounds)).expect("no error")
+        are_all_new(keys, &table, &bounds).expect("no error")
     }
 
     #[test]

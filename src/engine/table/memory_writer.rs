@@ -24,6 +24,7 @@ use super::validator::conform;
 use super::{Appender, NewRows, Staged, not_a_table};
 use crate::catalog::schema::SessionSchema;
 use crate::catalog::zoned_table::ZonedTable;
+use crate::runtime::shared::block_on;
 
 /// A longer batch is split, so that a change of one row copies little.
 const BATCH_ROWS_MAX: usize = 65_536;
@@ -158,7 +159,8 @@ impl MemoryWriter {
 
     fn commit(self, rows: Vec<RecordBatch>, replaces: bool, load: Option<Load>) -> Result<()> {
         let table = as_mem_table(&self.table).ok_or_else(|| not_a_table(&self.name))?;
-        let mut partitions: Vec<_> = table.batches.iter().map(|it| it.blocking_write()).collect();
+        // The thread may be that of an async caller, where `blocking_write` would panic.
+        let mut partitions: Vec<_> = table.batches.iter().map(|it| block_on(it.write())).collect();
         let now = || partitions.iter().flat_map(|batches| batches.iter());
         let is_same = |(old, new): (&RecordBatch, &RecordBatch)| {
             old.columns().iter().zip(new.columns()).all(|(old, new)| Arc::ptr_eq(old, new))

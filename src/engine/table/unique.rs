@@ -104,7 +104,7 @@ impl KeyCheck {
                     key.columns.iter().filter_map(|it| self.new.spooled.binary_search(it).ok());
                 let keys = rows.project(&Vec::from_iter(columns))?;
                 let bounds = &context.catalog().default_schema().bounds;
-                if few_keys::are_all_new(&keys, table, bounds).await? {
+                if few_keys::are_all_new(&keys, table, bounds)? {
                     continue;
                 }
             }

@@ -28,7 +28,7 @@ const RESULTS_VERSION: u32 = 15;
 
 /// The settings that change only how fast a statement runs, or whether it may run. The defaults of
 /// some follow from the number of threads and the memory limit.
-const SETTINGS_IGNORED: [&str; 14] = [
+const SETTINGS_IGNORED: [&str; 16] = [
     "datafusion.execution.batch_size",
     "datafusion.execution.planning_concurrency",
     "datafusion.execution.sort_spill_reservation_bytes",
@@ -38,9 +38,11 @@ const SETTINGS_IGNORED: [&str; 14] = [
     "swath.column_cache",
     "swath.frugal",
     "swath.max_scan_bytes",
+    "swath.plan_cache",
     "swath.planning_limit",
     "swath.reuse",
     "swath.single_task_bytes",
+    "swath.small_plan_bytes",
     "swath.threshold_divisor",
     "swath.trace",
 ];

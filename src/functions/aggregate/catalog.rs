@@ -2,7 +2,7 @@
 
 use crate::registry::Property::{
     CollectsValues, ComparesArguments, Holistic, IgnoresNanBits, KeepsCanonicalNan, ListsArguments,
-    OrderInsensitive, OrderSensitive, PicksItem, PicksValue, Quantile, SortsItems,
+    OrderInsensitive, OrderSensitive, PicksItem, PicksValue, Quantile, SortsItems, Superlinear,
 };
 use crate::registry::{Entry, Property, function, unlisted};
 
@@ -20,18 +20,21 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT approx_median(x) FROM range(1, 5) t(x)"),
     function("approx_percentile_cont(fraction [, centroids]) WITHIN GROUP (ORDER BY x)",
         "Estimates a percentile with a t-digest.",
-        "SELECT approx_percentile_cont(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)"),
+        "SELECT approx_percentile_cont(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)")
+        .properties(&[Superlinear]),
     function("approx_percentile_cont_with_weight(weight, fraction [, centroids]) WITHIN GROUP \
               (ORDER BY x)",
         "Estimates a weighted percentile with a t-digest.",
         "SELECT approx_percentile_cont_with_weight(1, 0.5) WITHIN GROUP (ORDER BY x) FROM \
-         range(1, 5) t(x)"),
+         range(1, 5) t(x)")
+        .properties(&[Superlinear]),
     function("approx_quantile(x, fraction)",
         "Estimates a quantile with a t-digest; a list of fractions gives a list.",
         "SELECT approx_quantile(x, 0.5) FROM range(1, 5) t(x)")
         .properties(&[Quantile]),
     function("approx_top_k(x, k)", "Lists the k most frequent values, the most frequent first.",
-        "SELECT approx_top_k(x, 1) FROM (VALUES (1), (2), (2)) t(x)"),
+        "SELECT approx_top_k(x, 1) FROM (VALUES (1), (2), (2)) t(x)")
+        .properties(&[Superlinear]),
     // An ORDER BY in the call breaks ties.
     function("arg_max(value, key [, n])",
         "Returns the value in the row with the largest key, or a list for the n largest, skipping \
@@ -146,7 +149,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Reduces a series to at most n points that keep its shape \
          (Largest-Triangle-Three-Buckets).",
         "SELECT lttb(x, x * x, 3 ORDER BY x) FROM range(10) t(x)")
-        .properties(&[OrderSensitive]),
+        .properties(&[Superlinear, OrderSensitive]),
     function("mad(x)",
         "Returns the median absolute deviation from the median; for dates and times it is an \
          interval.",
@@ -212,7 +215,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("reservoir_quantile(x, fraction [, sample_size])",
         "Returns the lower neighbor of a quantile; it uses all values, whatever the sample size.",
         "SELECT reservoir_quantile(x, 0.5) FROM (VALUES (1), (2), (4), (9)) t(x)")
-        .properties(&[Quantile]),
+        .properties(&[Superlinear, Quantile]),
     function("sem(x)",
         "Returns the standard error of the mean, from the population standard deviation.",
         "SELECT sem(x) FROM (VALUES (1), (2), (4), (9)) t(x)")

@@ -59,10 +59,15 @@ impl Bounds {
 
     /// The same state, whose expressions are folded and evaluated within these bounds.
     pub fn apply(&self, mut state: SessionState) -> SessionState {
+        self.apply_to(&mut state);
+        state
+    }
+
+    /// [`Bounds::apply`] in place.
+    pub fn apply_to(&self, state: &mut SessionState) {
         state.config_mut().options_mut().extensions.insert(self.clone());
         let options = Arc::clone(state.config_options());
         state.execution_props_mut().config_options = Some(options);
-        state
     }
 
     pub fn from_options(options: &ConfigOptions) -> &Bounds {

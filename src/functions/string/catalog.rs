@@ -1,7 +1,7 @@
 //! Registry entries for the string functions, in alphabetical order.
 
 use crate::registry::Property::{
-    EquatesArguments, Expensive, PicksValue, ReadsString, RejectsLists,
+    EquatesArguments, Expensive, PicksValue, ReadsString, RejectsLists, Superlinear,
 };
 use crate::registry::{Entry, function, unlisted};
 
@@ -14,7 +14,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["unicode", "ord"]),
     function("bar(x, low, high [, width])",
         "Draws x as a bar that is empty at low and has the full width (default 80) at high.",
-        "SELECT bar(5, 0, 10, 8)"),
+        "SELECT bar(5, 0, 10, 8)")
+        .properties(&[Superlinear]),
     function("bit_length(string)", "Returns the size of a string in bits.",
         "SELECT bit_length('abc')"),
     function("btrim(string [, characters])",
@@ -38,7 +39,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[EquatesArguments]),
     function("damerau_levenshtein(a, b)",
         "Returns the edit distance, counting a swap of adjacent characters as one edit.",
-        "SELECT damerau_levenshtein('lamp', 'lmap')"),
+        "SELECT damerau_levenshtein('lamp', 'lmap')")
+        .properties(&[Superlinear]),
     function("decode(blob) or decode(string, encoding)",
         "Reads a BLOB as UTF-8, or decodes a 'hex' or 'base64' string to a BLOB.",
         "SELECT decode('6869', 'hex')"),
@@ -57,7 +59,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT find_in_set('b', 'a,b,c')"),
     function("format(template, value, ...)",
         "Fills the {} placeholders of a template; each may have a format specifier.",
-        "SELECT format('{} costs {:.2f}', 'lamp', 9.5)"),
+        "SELECT format('{} costs {:.2f}', 'lamp', 9.5)")
+        .properties(&[Superlinear]),
     function("format_bytes(bytes)", "Formats a size in binary units (KiB, MiB and so on).",
         "SELECT format_bytes(1536)")
         .aliases(&["formatreadablesize"]),
@@ -74,7 +77,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT hex(255), hex('lo')"),
     function("ilike_escape(string, pattern, escape)",
         "Works like like_escape, but ignores case.",
-        "SELECT ilike_escape('A%c', 'a$%C', '$')"),
+        "SELECT ilike_escape('A%c', 'a$%C', '$')")
+        .properties(&[Superlinear]),
     function("initcap(string)",
         "Converts the first letter of each word to upper case and the rest to lower case.",
         "SELECT initcap('desk LAMP')"),
@@ -83,11 +87,13 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT jaccard('lamp', 'lump')"),
     function("jaro_similarity(a, b)",
         "Returns the Jaro similarity, from 0 (nothing in common) to 1 (equal).",
-        "SELECT jaro_similarity('lamp', 'lump')"),
+        "SELECT jaro_similarity('lamp', 'lump')")
+        .properties(&[Superlinear]),
     // Two empty strings are equal, and so give 1. DuckDB gives 0.
     function("jaro_winkler_similarity(a, b)",
         "Returns the Jaro-Winkler similarity, from 0 to 1, which favors a common prefix.",
-        "SELECT jaro_winkler_similarity('lamp', 'lump')"),
+        "SELECT jaro_winkler_similarity('lamp', 'lump')")
+        .properties(&[Superlinear]),
     function("left(string, n)",
         "Returns the first n characters; a negative n drops characters from the end.",
         "SELECT left('swath', 2), left('swath', -2)")
@@ -108,10 +114,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Counts the insertions, deletions and substitutions that turn a into b.",
         "SELECT levenshtein('lamp', 'clamps')")
         .aliases(&["editdist3"])
-        .properties(&[Expensive]),
+        .properties(&[Superlinear, Expensive]),
     function("like_escape(string, pattern, escape)",
         "Tests whether a string matches a LIKE pattern with the given escape character.",
-        "SELECT like_escape('50%', '%$%', '$')"),
+        "SELECT like_escape('50%', '%$%', '$')")
+        .properties(&[Superlinear]),
     function("lower(string)", "Converts a string to lower case.", "SELECT lower('LAMP')")
         .aliases(&["lcase"])
         .properties(&[RejectsLists]),
@@ -139,9 +146,11 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT nfc_normalize('e' || chr(769)) = 'é'")
         .properties(&[Expensive, RejectsLists]),
     function("not_ilike_escape(string, pattern, escape)", "Negates ilike_escape.",
-        "SELECT not_ilike_escape('A%c', 'a$%C', '$')"),
+        "SELECT not_ilike_escape('A%c', 'a$%C', '$')")
+        .properties(&[Superlinear]),
     function("not_like_escape(string, pattern, escape)", "Negates like_escape.",
-        "SELECT not_like_escape('50%', '%$%', '$')"),
+        "SELECT not_like_escape('50%', '%$%', '$')")
+        .properties(&[Superlinear]),
     function("octet_length(string)", "Returns the size of a string or BLOB in bytes.",
         "SELECT octet_length('café')")
         .aliases(&["strlen"]),
@@ -176,7 +185,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns the 1-based position of a substring, or 0 if it is absent.",
         "SELECT position('a' IN 'swath')"),
     function("printf(template, value, ...)", "Formats values with C-style % placeholders.",
-        "SELECT printf('%s: %05.1f', 'lamp', 9.5)"),
+        "SELECT printf('%s: %05.1f', 'lamp', 9.5)")
+        .properties(&[Superlinear]),
     function("repeat(string, n)", "Repeats a string n times.", "SELECT repeat('ab', 3)"),
     function("replace(string, search, replacement)", "Replaces every occurrence of a substring.",
         "SELECT replace('a-b-c', '-', '+')"),
@@ -256,7 +266,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[ReadsString]),
     function("to_base(integer, radix [, min_length])",
         "Formats an integer that is not negative in a base from 2 to 36, padded with zeros.",
-        "SELECT to_base(42, 16, 4)"),
+        "SELECT to_base(42, 16, 4)")
+        .properties(&[Superlinear]),
     function("to_base64(value)", "Encodes a string or BLOB as padded base64.",
         "SELECT to_base64('hi')")
         .aliases(&["base64"]),

@@ -17,6 +17,7 @@
 //! | `grouping_sets` | yes | ROLLUP and CUBE derive their sets from the finest groups |
 //! | `join_reorder` | yes | Inner and semi joins are ordered by estimated size |
 //! | `list_limit_pushdown` | yes | An ordered list keeps only the items that are read |
+//! | `memory_scans` | yes | A filter skips the batches of a table in memory by their zone maps |
 //! | `not_in` | yes | NOT IN with a small subquery is a plain anti join |
 //! | `outer_to_inner` | yes | An outer join whose NULLs a later filter or join drops is an inner join |
 //! | `postpone_left_join` | yes | Inner joins that do not add rows run before a left join |
@@ -32,9 +33,9 @@
 //!
 //! The planner calls some of them directly: `tie_break`, `constant_rows`, `decode_dictionaries`,
 //! `shared_ctes` and `prune_columns` before all other rules; then, on the optimized plan,
-//! `common_subplan`, `grouping_sets`, `window_filters`, `eager_aggregation`, `aggregate_join_keys`,
-//! `not_in`, `computed_structs`, `shared_quantiles`, `regexp_groups`, `build_side`,
-//! `expand_distinct` and `semi_join_reduction`.
+//! `memory_scans`, `common_subplan`, `grouping_sets`, `window_filters`, `eager_aggregation`,
+//! `aggregate_join_keys`, `not_in`, `computed_structs`, `shared_quantiles`, `regexp_groups`,
+//! `build_side`, `expand_distinct` and `semi_join_reduction`.
 
 pub(crate) mod aggregate_join_keys;
 pub(crate) mod build_side;
@@ -51,6 +52,7 @@ pub(crate) mod expand_distinct;
 pub(crate) mod grouping_sets;
 pub(crate) mod join_reorder;
 pub(crate) mod list_limit_pushdown;
+pub mod memory_scans;
 pub(crate) mod not_in;
 pub(crate) mod outer_to_inner;
 pub(crate) mod postpone_left_join;

@@ -4,12 +4,13 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     Expr, ExprWithAlias, Function, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
-    FunctionArguments, Ident, NullTreatment, Query, SelectItem, SetExpr, SetQuantifier,
+    FunctionArguments, Ident, NullTreatment, ObjectName, Query, SelectItem, SetExpr, SetQuantifier,
     TableFactor, TableWithJoins, Visit, Visitor,
 };
 
 use super::build;
-use super::visit::walk;
+use super::visit::{break_if, walk};
+use crate::binder::identifiers::written_name;
 
 /// Whether an expression is a scalar, EXISTS or IN subquery.
 pub fn is_subquery(expr: &Expr) -> bool {
@@ -190,4 +191,43 @@ pub(crate) fn ignores_nulls(function: &Function) -> bool {
     let clause = FunctionArgumentClause::IgnoreOrRespectNulls(NullTreatment::IgnoreNulls);
     function.null_treatment == Some(NullTreatment::IgnoreNulls)
         || matches!(&function.args, FunctionArguments::List(list) if list.clauses.contains(&clause))
+}
+
+/// Whether a tree reads only its own CTEs and accepted tables, and calls only the functions whose
+/// lower-case names are accepted. It may have no table function.
+pub fn refers_only_to(
+    tree: &impl Visit,
+    accepts_table: &dyn Fn(&ObjectName) -> bool,
+    accepts_function: &dyn Fn(&str) -> bool,
+) -> bool {
+    struct References<'a> {
+        accepts_table: &'a dyn Fn(&ObjectName) -> bool,
+        accepts_function: &'a dyn Fn(&str) -> bool,
+        ctes: Vec<String>,
+    }
+    impl Visitor for References<'_> {
+        type Break = ();
+
+        fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
+            let ctes = query.with.iter().flat_map(|with| &with.cte_tables);
+            self.ctes.extend(ctes.map(|cte| cte.alias.name.value.clone()));
+            ControlFlow::Continue(())
+        }
+
+        fn pre_visit_table_factor(&mut self, table: &TableFactor) -> ControlFlow<()> {
+            break_if(!match table {
+                TableFactor::Table { name, args: None, .. } => {
+                    (self.accepts_table)(name) || self.ctes.contains(&written_name(name))
+                }
+                TableFactor::Derived { .. } | TableFactor::NestedJoin { .. } => true,
+                _ => false,
+            })
+        }
+
+        fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+            let Expr::Function(call) = expr else { return ControlFlow::Continue(()) };
+            break_if(!(self.accepts_function)(&written_name(&call.name).to_lowercase()))
+        }
+    }
+    walk(tree, &mut References { accepts_table, accepts_function, ctes: Vec::new() }).is_continue()
 }

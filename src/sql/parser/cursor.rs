@@ -33,6 +33,9 @@ pub(crate) trait Cursor: Sized {
     /// The SQL text of the tokens since `start`, which is a result of [`Parser::index`].
     fn text_since(&self, start: usize) -> String;
 
+    /// The number of those tokens, without whitespace and comments.
+    fn count_tokens_since(&self, start: usize) -> usize;
+
     /// Consumes a word that sqlparser has no keyword for, if it follows.
     fn consume_word(&mut self, wanted: &str) -> bool;
 
@@ -86,6 +89,11 @@ impl Cursor for Parser<'_> {
     fn consumed(&self) -> impl Iterator<Item = &Token> {
         let tokens = (0..self.index()).rev().map(|at| &self.token_at(at).token);
         tokens.filter(|token| !matches!(token, Token::Whitespace(_)))
+    }
+
+    fn count_tokens_since(&self, start: usize) -> usize {
+        let tokens = (start..self.index()).map(|idx| &self.token_at(idx).token);
+        tokens.filter(|token| !matches!(token, Token::Whitespace(_))).count()
     }
 
     fn text_since(&self, start: usize) -> String {

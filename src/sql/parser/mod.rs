@@ -24,7 +24,7 @@ use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, Expr, Query, Select, SelectItem, SetExpr, SetQuantifier,
 };
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
-use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 use dialect::SwathDialect;
 pub use literals::mask_literals;
 pub use split::split_statements;
@@ -39,17 +39,33 @@ use crate::ast::visit::visit_expressions_mut;
 
 /// Walking the deepest accepted tree needs less stack than this.
 const STACK_LEN_BYTES: usize = 64 << 20;
+/// Parsing, planning and running a statement need less stack than this much for the statement, and
+/// for each of its tokens. An unoptimized build has larger frames.
+const STATEMENT_STACK_BYTES: usize = if cfg!(debug_assertions) { 3 << 20 } else { 1 << 20 };
+const TOKEN_STACK_BYTES: usize = if cfg!(debug_assertions) { 96 << 10 } else { 24 << 10 };
 
 /// Parses all statements of a text, so that none runs if one is invalid.
 ///
 /// # Errors
 /// When there is a syntax error. It has the line and column of the unexpected token.
 pub fn parse(sql: &str) -> Result<Vec<Statement>> {
-    let dialect = SwathDialect::default();
-    let translate = |error: DataFusionError| errors::translate(error, sql);
-    let mut tokens =
-        lexer::tokenize(sql).map_err(|error| translate(ParserError::from(error).into()))?;
+    Ok(parse_counted(sql)?.into_iter().map(|(statement, _)| statement).collect())
+}
+
+/// Like [`parse`], with the number of tokens of each statement, for [`with_stack_for`].
+///
+/// # Errors
+/// As [`parse`].
+pub fn parse_counted(sql: &str) -> Result<Vec<(Statement, usize)>> {
+    let tokens = lexer::tokenize(sql)
+        .map_err(|error| errors::translate(ParserError::from(error).into(), sql))?;
     check_chains(&tokens)?;
+    let words = tokens.iter().filter(|found| !matches!(found.token, Token::Whitespace(_)));
+    with_stack_for(words.count(), || parse_tokens(tokens, sql))
+}
+
+fn parse_tokens(mut tokens: Vec<TokenWithSpan>, sql: &str) -> Result<Vec<(Statement, usize)>> {
+    let dialect = SwathDialect::default();
     let has_arrows = tokens.iter().any(|found| found.token == Token::Arrow);
     let has_lambdas = tokens.iter().any(|found| cursor::is_word(&found.token, "lambda"));
     let has_main = tokens.iter().any(|found| is_main_schema(&found.token));
@@ -67,7 +83,7 @@ pub fn parse(sql: &str) -> Result<Vec<Statement>> {
     if let Some(location) = dialect.retries.borrow().stopped_at() {
         return Err(errors::backtracking_limit(location));
     }
-    let mut all = all.map_err(translate)?;
+    let mut all = all.map_err(|error| errors::translate(error, sql))?;
     type Correction = fn(&mut Statement);
     let corrections: [(bool, Correction); 4] = [
         (has_quotes, build::make_printable),
@@ -77,7 +93,7 @@ pub fn parse(sql: &str) -> Result<Vec<Statement>> {
         (has_lambdas, unparenthesize_lambdas),
     ];
     for (_, correct) in corrections.into_iter().filter(|(is_needed, _)| *is_needed) {
-        with_stack(|| all.iter_mut().for_each(correct));
+        all.iter_mut().for_each(|(statement, _)| correct(statement));
     }
     Ok(all)
 }
@@ -123,7 +139,7 @@ fn unparenthesize_lambdas(statement: &mut Statement) {
 fn parse_all(
     parser: &mut DFParser<'_>,
     dialect: &SwathDialect,
-) -> Result<Vec<Statement>, DataFusionError> {
+) -> Result<Vec<(Statement, usize)>, DataFusionError> {
     let mut all = Vec::new();
     loop {
         while parser.parser.consume_token(&Token::SemiColon) {}
@@ -131,7 +147,8 @@ fn parse_all(
             return Ok(all);
         }
         dialect.retries.borrow_mut().next_statement();
-        all.push(grammar::parse_statement(parser)?);
+        let (start, statement) = (parser.parser.index(), grammar::parse_statement(parser)?);
+        all.push((statement, parser.parser.count_tokens_since(start)));
         if !parser.parser.is_at_end() {
             parser.parser.fail::<()>("end of statement")?;
         }
@@ -140,7 +157,15 @@ fn parse_all(
 
 /// Runs work on a statement's tree with enough stack, whatever the caller's thread has.
 pub fn with_stack<T>(work: impl FnOnce() -> T) -> T {
-    stacker::maybe_grow(STACK_LEN_BYTES / 2, STACK_LEN_BYTES, work)
+    with_stack_for(usize::MAX, work)
+}
+
+/// The same for a statement with at most this many tokens. Mapping a new stack takes as long as a
+/// small statement does, and a short statement cannot be deep.
+pub fn with_stack_for<T>(token_count: usize, work: impl FnOnce() -> T) -> T {
+    let len_bytes = token_count.saturating_mul(TOKEN_STACK_BYTES);
+    let len_bytes = len_bytes.saturating_add(STATEMENT_STACK_BYTES).min(STACK_LEN_BYTES / 2);
+    stacker::maybe_grow(len_bytes, STACK_LEN_BYTES, work)
 }
 
 /// Whether a text is one or more whole statements: the last one ends with `;`.

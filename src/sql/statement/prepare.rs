@@ -1,6 +1,6 @@
 //! Prepared statements: `PREPARE`, `EXECUTE` and `DEALLOCATE`.
 //!
-//! Each `EXECUTE` substitutes the parameter values and plans the statement again, so that it sees
+//! Each `EXECUTE` substitutes the parameter values and binds the statement again, so that it sees
 //! the files that exist at that time.
 
 use std::collections::HashSet;
@@ -23,6 +23,7 @@ pub struct Prepared {
     pub types: Vec<DataType>,
     /// The length of the statement as SQL.
     pub text_len: usize,
+    pub token_count: usize,
 }
 
 /// A PREPARE, DEALLOCATE or EXECUTE. Names are in lower case.

@@ -165,7 +165,7 @@ traverse! { visitor;
             part(value, visitor)?;
         }
     }
-    Prepared: Prepared { statement, types: _, text_len: _ } => {
+    Prepared: Prepared { statement, types: _, text_len: _, token_count: _ } => {
         part(statement, visitor)?;
     }
     Change: Change { with, table, alias: _, kind, returning } => {

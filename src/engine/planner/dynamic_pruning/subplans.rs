@@ -128,7 +128,8 @@ impl Pruner<'_> {
     }
 
     pub(super) async fn evaluate(&mut self, plan: &LogicalPlan) -> Planning<Evaluated> {
-        let planned = self.passes.plan(self.state.clone(), plan.clone(), &mut self.shared.count);
+        let mut state = self.state.clone();
+        let planned = self.passes.plan(&mut state, plan.clone(), &mut self.shared.count);
         let physical = Box::pin(planned).await?;
         if self.executor.files.has_requests() {
             return Err(Unplanned::Needs(Need::RequestedFiles));

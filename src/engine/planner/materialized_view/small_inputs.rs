@@ -26,6 +26,7 @@ use swath_plan::cte_marker::reads_work_table;
 use super::memory_table;
 use crate::planner::Planner;
 use crate::planner::needs::Planning;
+use crate::planner::single_task::Tasks;
 
 /// Replaces the small inputs of joins in an optimized plan by their rows.
 pub(super) async fn read_small_inputs(
@@ -42,7 +43,7 @@ pub(super) async fn read_small_inputs(
     let mut plain = planner.clone();
     plain.inherited.reuses_aggregates = false;
     for (idx, input) in inputs.iter().enumerate() {
-        let physical = Box::pin(plain.plan_subplan(true, input.clone(), &mut 0)).await?;
+        let physical = Box::pin(plain.plan_subplan(Tasks::One, input.clone(), &mut 0)).await?;
         let batches = planner.executor.collect(physical).await?.concat();
         let written =
             batches.first().map_or_else(|| Arc::clone(input.schema().inner()), |it| it.schema());

@@ -85,10 +85,11 @@ impl ReturnedRows {
         while let Some(batch) = batches.try_next().await? {
             spool.push(&batch)?;
         }
-        let mut state = planner.catalog.context().state();
+        let mut state = planner.executor.borrow_state();
         state.config_mut().options_mut().execution.target_partitions = 1;
         let columns = (0..schema.fields().len()).collect();
-        planned.plan = Some(spool.to_table(&schema).scan(&state, Some(&columns), &[], None).await?);
+        planned.plan =
+            Some(spool.to_table(&schema).scan(&*state, Some(&columns), &[], None).await?);
         Ok(planner.with_types(planned, &self.query.logical_types))
     }
 }

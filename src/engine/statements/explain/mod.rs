@@ -27,7 +27,7 @@ use super::load::find_new_files;
 use super::open_change::OpenChange;
 use crate::planner::destination::Destination;
 use crate::planner::needs::Unplanned;
-use crate::planner::single_task::as_single_task;
+use crate::planner::single_task::Tasks;
 use crate::planner::{Planned, Planner, Request};
 use crate::results::answer::AnswerKind;
 use crate::runtime::executor::Executor;
@@ -76,14 +76,13 @@ pub(super) async fn plan_explain(
         .plan_for(destination, &statement, request, async |planner, bound| {
             let logical =
                 tie_break::break_ties(planner.logical(&bound.statement).await?, planner.ties)?;
-            let mut state = planner.catalog.context().state();
             if explain.is_drawn_by_datafusion() {
+                let state = planner.catalog.context().state();
                 return planner.runnable(&explain_plan(logical, explain, &state)?, false).await;
             }
-            if tie_break::needs_single_task(&logical, planner.ties) {
-                state = as_single_task(state);
-            }
-            planner.physical(state, &logical).await
+            let is_single_task = tie_break::needs_single_task(&logical, planner.ties);
+            let tasks = if is_single_task { Tasks::One } else { Tasks::All };
+            planner.physical_for(tasks, &logical).await
         })
         .await?;
     if explain.is_drawn_by_datafusion() {

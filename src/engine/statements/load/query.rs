@@ -238,7 +238,7 @@ async fn run_selection(
     local.executor.remote = Remote::default();
     let mut names = HashSet::new();
     for query in queries {
-        let plan = local.physical(local.catalog.context().state(), query).await?;
+        let plan = local.physical(query).await?;
         for batch in local.executor.collect(plan).await?.concat() {
             names.extend(batch.column(0).as_string_view().iter().flatten().map(String::from));
         }

@@ -116,8 +116,9 @@ fn parse_prepare(outer: &mut DFParser<'_>) -> Checked<Statement> {
     parser.expect_keyword_is(Keyword::AS)?;
     let (start, statement) = (parser.index(), parse_statement(outer)?);
     let text_len = outer.parser.text_since(start).len();
+    let token_count = outer.parser.count_tokens_since(start);
     Ok(Statement::Prepared(PreparedAction::Keep(
         name,
-        Box::new(Prepared { statement, types, text_len }),
+        Box::new(Prepared { statement, types, text_len, token_count }),
     )))
 }
