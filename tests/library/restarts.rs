@@ -3,6 +3,8 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use swath::{Answer, AnswerStream, Engine, NoteKind, Params, Session};
 
@@ -109,4 +111,29 @@ fn each_output_of_the_command_gets_all_rows_once() {
         let saved = fs::read_to_string(dir.path().join("out.csv")).expect("a file");
         assert_eq!(saved.lines().count(), ROW_COUNT, "{name}");
     }
+}
+
+#[test]
+fn late_values_in_many_columns_take_one_restart() {
+    const COLUMN_COUNT: usize = 30;
+    let line = |field: &dyn Fn(usize) -> String| {
+        Vec::from_iter((0..COLUMN_COUNT).map(field)).join(",") + "\n"
+    };
+    let mut text = line(&|column| format!("c{column}"));
+    for row in 0..60_000 {
+        let is_odd = |column| row == 41_000 + 50 * column;
+        text += &line(&|column| if is_odd(column) { "x".into() } else { "1".into() });
+    }
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("wide.csv");
+    fs::write(&path, text).expect("written");
+    let session = Engine::builder().threads(1).build().expect("opens").session();
+    // A constant is folded once in each attempt.
+    let attempts = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&attempts);
+    let count = move |value: i64| value + counter.fetch_add(1, Ordering::Relaxed) as i64;
+    session.register_function("attempt", count).expect("a function");
+    let sql = format!("SELECT attempt(1), count(DISTINCT COLUMNS(*)) FROM '{}'", path.display());
+    let answer = session.query(&sql).expect("a result");
+    assert_eq!(crate::slt::rows(&answer), [vec!["2"; 1 + COLUMN_COUNT]]);
 }

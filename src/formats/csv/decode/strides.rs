@@ -35,11 +35,10 @@ struct ParsedStride {
 
 impl ColumnBuilder {
     /// Appends the fields of a run, and returns those to report with their records. An invalid
-    /// value becomes NULL, or ends the call if `stops_at_error` is set.
+    /// value becomes NULL.
     pub(crate) fn push_fields(
         &mut self,
         fields: &ColumnFields<'_>,
-        stops_at_error: bool,
     ) -> Vec<(ValueIssue, Field, usize)> {
         if let (Values::Text(builder), Some(demand)) = (&mut self.values, &self.demand)
             && demand.is_set()
@@ -64,9 +63,6 @@ impl ColumnBuilder {
                 self.adapt_to(&value, field.quoted && fields.tokenizer.quote() == Some(b'"'));
                 if let Err(issue) = self.push(&value, field.quoted) {
                     issues.push((issue, field, fields.record(row + lane)));
-                    if stops_at_error {
-                        return issues;
-                    }
                     self.push_null();
                 }
                 lane += 1;
@@ -306,7 +302,7 @@ mod tests {
                 tokenizer: &tokenizer,
                 is_last: true,
             };
-            let issues = fast.push_fields(&fields, false);
+            let issues = fast.push_fields(&fields);
             assert_eq!(Vec::from_iter(issues.iter().map(|it| it.2)), invalid, "seed {seed}");
             assert_eq!(fast.finish().ok(), plain.finish().ok(), "seed {seed}");
             assert_eq!(fast.respelled_seen, plain.respelled_seen, "seed {seed}");

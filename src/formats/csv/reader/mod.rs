@@ -11,6 +11,7 @@
 //! wrong length is an error with file, line and column, whichever columns the statement reads.
 
 mod errors;
+mod late_values;
 mod other_table;
 mod records;
 mod rejects;
@@ -130,6 +131,8 @@ pub struct CsvReader {
     row_number: i64,
     /// Rows of the current batch that are removed when the batch is complete.
     rejected_rows: Vec<usize>,
+    /// For each column that has one, its position and the error of its first type mismatch.
+    late_values: Vec<(usize, Error)>,
     has_noted_tabs: bool,
 }
 
@@ -192,6 +195,7 @@ impl CsvReader {
             blank_end: 0,
             row_number: 0,
             rejected_rows: Vec::new(),
+            late_values: Vec::new(),
             has_noted_tabs: false,
             input,
             request,
@@ -204,8 +208,8 @@ impl CsvReader {
         self.scanner = None;
     }
 
-    /// Returns the next batch, or `None` after the last row.
-    pub(crate) fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
+    /// The batch is void if there are `late_values` afterwards.
+    fn read_batch(&mut self) -> Result<Option<RecordBatch>> {
         let mut row_count = 0;
         let (first_row_number, start) = (self.row_number, self.offset());
         if let Some(zones) = &mut self.zones {

@@ -27,6 +27,9 @@ impl CsvReader {
         fields_len: usize,
     ) -> Result<()> {
         let Column::Field { builder, .. } = &self.columns[column_idx] else { return Ok(()) };
+        if self.has_late_value(column_idx) {
+            return Ok(());
+        }
         let spec = builder.spec();
         let expected = spec.type_name();
         if self.input.on_error == OnError::Null {
@@ -40,7 +43,7 @@ impl CsvReader {
         let text = String::from_utf8_lossy(&self.tokenizer.value(record, field)).into_owned();
         let error = self.value_error(issue, spec, field, &text);
         if self.input.on_error == OnError::Error {
-            return Err(error);
+            return self.defer_mismatch(column_idx, error);
         }
         let reject = Reject {
             column: Some(spec.name.clone()),

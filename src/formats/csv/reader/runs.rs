@@ -11,7 +11,6 @@ use swath_common::error::Result;
 use super::{BUFFER_LEN_BYTES, Column, CsvReader, internal_error};
 use crate::csv::decode::ValueIssue;
 use crate::csv::filter_pushdown::{self, Prefilter};
-use crate::csv::reject::OnError;
 use crate::csv::simd::Structure;
 use crate::csv::simd::fields::ColumnFields;
 use crate::csv::tokenizer::Field;
@@ -55,15 +54,6 @@ impl RecordRun {
     /// The number of rows that it adds to the batch.
     fn row_count(&self) -> usize {
         self.kept.as_ref().map_or(self.records.len(), Vec::len)
-    }
-
-    /// Ends the run before an invalid record. Only an earlier record can contain an earlier error.
-    fn truncate_at(&mut self, record: usize) {
-        self.issues.clear();
-        self.records.end = record;
-        if let Some(kept) = &mut self.kept {
-            kept.truncate(kept.partition_point(|&other| other < record));
-        }
     }
 }
 
@@ -200,11 +190,7 @@ impl CsvReader {
                     tokenizer: &self.tokenizer,
                     is_last: *idx + 1 == self.input.width,
                 };
-                let stops_at_error = self.input.on_error == OnError::Error;
-                let issues = builder.push_fields(&fields, stops_at_error);
-                if stops_at_error && let Some(&(_, _, record)) = issues.last() {
-                    run.truncate_at(record);
-                }
+                let issues = builder.push_fields(&fields);
                 run.issues.extend(
                     issues
                         .into_iter()
