@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use pyo3::prelude::*;
+use pyo3::types::PyTuple;
 use swath::arrow::array::{
     Array, ArrayRef, AsArray, MapArray, RecordBatch, RecordBatchOptions, new_empty_array,
 };
@@ -12,7 +13,10 @@ use swath::arrow::datatypes::{DataType, Field, Float64Type, Schema};
 
 use crate::error::call_python;
 use crate::frame::{copy_array, engine_type};
+use crate::session::Handle;
 use crate::table::Table;
+
+const ROWS_BETWEEN_YIELDS: usize = 1024;
 
 /// Calls a `swath._functions.Function`. The name of `result` is the SQL name of its type.
 pub(crate) fn call_function(
@@ -42,6 +46,35 @@ pub(crate) fn call_function(
         );
     }
     Ok(cast(&values, result.data_type())?)
+}
+
+/// Calls a function for each row. Returns `None` as soon as all `handles` are canceled, because the
+/// engine looks for that only between batches, which may take minutes here.
+#[pyfunction]
+#[expect(clippy::needless_pass_by_value, reason = "PyO3 extracts the lists")]
+pub(crate) fn call_by_row<'py>(
+    function: &Bound<'py, PyAny>,
+    columns: Vec<Vec<Bound<'py, PyAny>>>,
+    row_count: usize,
+    takes_nulls: bool,
+    handles: Vec<Bound<'py, Handle>>,
+) -> PyResult<Option<Vec<Bound<'py, PyAny>>>> {
+    let (py, mut results) = (function.py(), Vec::with_capacity(row_count));
+    for row in 0..row_count {
+        if handles.iter().all(|handle| handle.get().0.is_cancelled()) {
+            return Ok(None);
+        }
+        let arguments = columns.iter().map(|column| &column[row]);
+        results.push(match takes_nulls || !arguments.clone().any(PyAnyMethods::is_none) {
+            true => function.call1(PyTuple::new(py, arguments)?)?,
+            false => py.None().into_bound(py),
+        });
+        // A function that is not written in Python never lets another thread cancel it.
+        if row % ROWS_BETWEEN_YIELDS == ROWS_BETWEEN_YIELDS - 1 {
+            py.detach(|| ());
+        }
+    }
+    Ok(Some(results))
 }
 
 /// Within a map, all temporal types without a zone are of one kind, and a Boolean is a number.

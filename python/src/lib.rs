@@ -12,6 +12,7 @@ mod process;
 mod pruning;
 mod session;
 mod table;
+mod temporal;
 mod values;
 mod wait;
 
@@ -30,5 +31,6 @@ fn _swath(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<session::UpdateCheck>()?;
     module.add_class::<table::Table>()?;
     module.add_function(wrap_pyfunction!(error::mask_secrets, module)?)?;
+    module.add_function(wrap_pyfunction!(function::call_by_row, module)?)?;
     command::register(module)
 }

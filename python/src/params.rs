@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use pyo3::PyTypeInfo;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString};
 use swath::arrow::array::{
-    ArrayRef, AsArray, ListArray, StringArray, StructArray, new_empty_array,
+    Array, ArrayRef, AsArray, BooleanArray, Float64Array, Int64Array, ListArray, StringArray,
+    StructArray, new_empty_array,
 };
 use swath::arrow::buffer::OffsetBuffer;
 use swath::arrow::datatypes::{DataType, Field, Float64Type};
@@ -32,6 +34,29 @@ fn to_param(value: &Bound<'_, PyAny>) -> PyResult<Param> {
         ScalarValue::Utf8(Some(text)) => Param::Text(text),
         scalar => Param::from(scalar),
     })
+}
+
+/// The array of a list that has only None and values of one of the types int, float, bool and str.
+pub(crate) fn to_plain_array(values: &Bound<'_, PyList>) -> Option<ArrayRef> {
+    fn collect<P: PyTypeInfo, T: for<'a, 'py> FromPyObject<'a, 'py>, A>(
+        values: &Bound<'_, PyList>,
+    ) -> Option<ArrayRef>
+    where
+        A: Array + FromIterator<Option<T>> + 'static,
+    {
+        let extract = |value: Bound<'_, PyAny>| match value.is_none() {
+            true => Some(None),
+            false => value.is_exact_instance_of::<P>().then(|| value.extract().ok())?.map(Some),
+        };
+        let values = values.iter().map(extract).collect::<Option<Vec<Option<T>>>>()?;
+        Some(Arc::new(A::from_iter(values)))
+    }
+    // Without a value, there is no type.
+    values.iter().find(|value| !value.is_none())?;
+    collect::<PyInt, i64, Int64Array>(values)
+        .or_else(|| collect::<PyFloat, f64, Float64Array>(values))
+        .or_else(|| collect::<PyBool, bool, BooleanArray>(values))
+        .or_else(|| collect::<PyString, String, StringArray>(values))
 }
 
 /// An array of the common type of the values in a list.

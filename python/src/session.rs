@@ -337,7 +337,7 @@ impl UpdateCheck {
 
 /// Cancels a statement and reports its progress.
 #[pyclass(frozen, module = "swath._swath")]
-pub(crate) struct Handle(swath::Handle);
+pub(crate) struct Handle(pub(crate) swath::Handle);
 
 #[pymethods]
 impl Handle {
@@ -348,10 +348,6 @@ impl Handle {
 
     fn cancel(&self) {
         self.0.cancel();
-    }
-
-    fn is_canceled(&self) -> bool {
-        self.0.is_cancelled()
     }
 
     fn progress(&self, py: Python<'_>) -> Option<String> {

@@ -9,7 +9,8 @@ use pyo3::types::{PyBytes, PyCapsule, PyDict, PyList};
 use swath::arrow::array::{
     ArrayRef, AsArray, RecordBatch, RecordBatchIterator, RecordBatchOptions, RecordBatchReader,
 };
-use swath::arrow::datatypes::SchemaRef;
+use swath::arrow::compute::cast;
+use swath::arrow::datatypes::{DataType, Int64Type, SchemaRef};
 use swath::arrow::error::ArrowError;
 use swath::arrow::ffi_stream::{ArrowArrayStreamReader, FFI_ArrowArrayStream};
 use swath::arrow::ipc::reader::StreamReader;
@@ -18,7 +19,7 @@ use swath::arrow::util::display::FormatOptions;
 
 use crate::convert::{Conversions, convert};
 use crate::error::data_error;
-use crate::params::to_array;
+use crate::params::{to_array, to_plain_array};
 use crate::values::to_values;
 
 const STREAM_CAPSULE: &CStr = c"arrow_array_stream";
@@ -91,6 +92,18 @@ impl Table {
         Ok(Table { schema: batch.schema(), batches: vec![batch] })
     }
 
+    /// The same for values that need no encoding, or `None` if a column has others.
+    #[staticmethod]
+    fn from_plain_lists(columns: &Bound<'_, PyDict>) -> PyResult<Option<Self>> {
+        let mut arrays = Vec::new();
+        for (name, values) in columns.iter() {
+            let Some(array) = to_plain_array(values.cast::<PyList>()?) else { return Ok(None) };
+            arrays.push((name.extract::<String>()?, array, true));
+        }
+        let batch = RecordBatch::try_from_iter_with_nullable(arrays).map_err(data_error)?;
+        Ok(Some(Table { schema: batch.schema(), batches: vec![batch] }))
+    }
+
     fn __len__(&self) -> usize {
         self.batches.iter().map(RecordBatch::num_rows).sum()
     }
@@ -149,6 +162,16 @@ impl Table {
             decode.py().check_signals()?;
         }
         Ok(values)
+    }
+
+    /// The values of a temporal column as the integers that it stores.
+    fn ticks(&self, index: usize) -> PyResult<Vec<Option<i64>>> {
+        let mut ticks = Vec::new();
+        for array in self.column(index)? {
+            let integers = cast(array, &DataType::Int64).map_err(data_error)?;
+            ticks.extend(integers.as_primitive::<Int64Type>());
+        }
+        Ok(ticks)
     }
 
     /// The values of a column as text for display.

@@ -1,10 +1,10 @@
-//! Arrow arrays as Python objects. Decimals and temporal values are passed in raw form to the
-//! function `decode(raw_values, kind, units_per_second, time_zone)` of `swath._values`.
+//! Arrow arrays as Python objects. The values that need the classes of Python's library are passed
+//! in raw form to `decode(raw_values, kind, time_zone)`, which is a `swath._values._Decoder`.
 
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyList};
-use swath::arrow::array::{Array, ArrayRef, AsArray};
+use pyo3::types::{PyBytes, PyList, PyTzInfo};
+use swath::arrow::array::{Array, ArrayRef, AsArray, Int64Array};
 use swath::arrow::compute::cast;
 use swath::arrow::datatypes::{
     DataType, Float64Type, Int64Type, IntervalMonthDayNanoType, IntervalUnit, TimeUnit, UInt64Type,
@@ -12,6 +12,7 @@ use swath::arrow::datatypes::{
 use swath::{Error, ErrorCode};
 
 use crate::error::{data_error, exception};
+use crate::temporal::{days_to_micros, to_date, to_micros, to_time, to_timestamp};
 
 type Values<'py> = Vec<Bound<'py, PyAny>>;
 
@@ -22,14 +23,18 @@ pub(crate) fn to_values<'py>(
     let py = decode.py();
     let cast_to = |data_type: &DataType| cast(array, data_type).map_err(data_error);
     let values_as = |data_type: &DataType| to_values(&cast_to(data_type)?, decode);
-    let decoded = |raw: Values<'py>, kind: &str, unit: &TimeUnit, zone: Option<&str>| {
-        let values = decode.call1((raw, kind, units_per_second(unit), zone))?;
-        values.try_iter()?.collect::<PyResult<Values<'py>>>()
+    let decoded_in = |raw: Values<'py>, kind: &str, zone: Option<&str>| {
+        decode.call1((raw, kind, zone))?.try_iter()?.collect::<PyResult<Values<'py>>>()
     };
-    let temporal = |kind: &str, unit: &TimeUnit, zone: Option<&str>| {
-        decoded(values_as(&DataType::Int64)?, kind, unit, zone)
+    let decoded = |raw: Values<'py>, kind: &str| decoded_in(raw, kind, None);
+    let temporal = |unit: &TimeUnit, convert: &dyn Fn(i128) -> PyResult<Bound<'py, PyAny>>| {
+        let (counts, per_second) = (cast_to(&DataType::Int64)?, units_per_second(unit));
+        let counts = counts.as_primitive::<Int64Type>();
+        if *unit == TimeUnit::Nanosecond && counts.iter().flatten().any(|nanos| nanos % 1000 != 0) {
+            decode.setattr("is_truncated", true)?;
+        }
+        convert_each(py, counts, |count| convert(to_micros(count, per_second)))
     };
-    let no_unit = &TimeUnit::Second;
     match array.data_type() {
         DataType::Null => Ok(vec![py.None().into_bound(py); array.len()]),
         DataType::Boolean => objects(py, array.as_boolean().iter()),
@@ -45,15 +50,25 @@ pub(crate) fn to_values<'py>(
         DataType::Binary | DataType::BinaryView | DataType::FixedSizeBinary(_) => {
             values_as(&DataType::LargeBinary)
         }
-        DataType::Date32 => temporal("date", no_unit, None),
+        DataType::Date32 => {
+            let days = cast_to(&DataType::Int64)?;
+            convert_each(py, days.as_primitive(), |days| to_date(py, days_to_micros(days)))
+        }
         DataType::Date64 => values_as(&DataType::Date32),
-        DataType::Time32(unit) | DataType::Time64(unit) => temporal("time", unit, None),
-        DataType::Timestamp(unit, zone) => temporal("timestamp", unit, zone.as_deref()),
-        DataType::Duration(unit) => temporal("duration", unit, None),
+        DataType::Time32(unit) | DataType::Time64(unit) => temporal(unit, &|it| to_time(py, it)),
+        DataType::Timestamp(unit, None) => temporal(unit, &|it| to_timestamp(py, it, None)),
+        DataType::Timestamp(unit, Some(zone)) => {
+            let utc = PyTzInfo::utc(py)?.to_owned();
+            let instants = temporal(unit, &|it| to_timestamp(py, it, Some(&utc)))?;
+            decoded_in(instants, "instant", Some(zone))
+        }
+        DataType::Duration(unit) => {
+            decoded(temporal(unit, &|micros| micros.into_bound_py_any(py))?, "duration")
+        }
         DataType::Interval(IntervalUnit::MonthDayNano) => {
             let values = array.as_primitive::<IntervalMonthDayNanoType>().iter();
             let parts = values.map(|value| value.map(|v| (v.months, v.days, v.nanoseconds)));
-            decoded(objects(py, parts)?, "interval", no_unit, None)
+            decoded(objects(py, parts)?, "interval")
         }
         DataType::Interval(_) => values_as(&DataType::Interval(IntervalUnit::MonthDayNano)),
         DataType::LargeList(_) => {
@@ -70,7 +85,7 @@ pub(crate) fn to_values<'py>(
             let offsets: Vec<usize> = map.offsets().iter().map(|&end| end as usize).collect();
             let keys = lists(array, map.keys(), &offsets, decode)?;
             let values = lists(array, map.values(), &offsets, decode)?;
-            decoded(objects(py, keys.into_iter().zip(values))?, "map", no_unit, None)
+            decoded(objects(py, keys.into_iter().zip(values))?, "map")
         }
         DataType::Struct(fields) => {
             let columns = array.as_struct().columns().iter();
@@ -83,21 +98,30 @@ pub(crate) fn to_values<'py>(
                     columns.iter().map(|column| column[row].clone()).collect();
                 array.is_valid(row).then(|| (names.clone(), values))
             });
-            decoded(objects(py, rows)?, "struct", no_unit, None)
+            decoded(objects(py, rows)?, "struct")
         }
         DataType::Dictionary(_, values) => values_as(values),
         DataType::RunEndEncoded(_, values) => values_as(values.data_type()),
         other if other.is_integer() => values_as(&DataType::Int64),
         other if other.is_floating() => values_as(&DataType::Float64),
-        other if other.is_numeric() => {
-            decoded(values_as(&DataType::Utf8)?, "decimal", no_unit, None)
-        }
+        other if other.is_numeric() => decoded(values_as(&DataType::Utf8)?, "decimal"),
         other => Err(exception(
             Error::sql(format!("cannot convert a value of type {other} to Python"))
                 .with_code(ErrorCode::FeatureNotSupported)
                 .hint("cast the column to VARCHAR, or use .arrow()"),
         )),
     }
+}
+
+fn convert_each<'py>(
+    py: Python<'py>,
+    counts: &Int64Array,
+    convert: impl Fn(i64) -> PyResult<Bound<'py, PyAny>>,
+) -> PyResult<Values<'py>> {
+    counts
+        .iter()
+        .map(|count| count.map_or_else(|| Ok(py.None().into_bound(py)), &convert))
+        .collect()
 }
 
 fn objects<'py, T: IntoPyObject<'py>>(

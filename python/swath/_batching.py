@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import itertools
 import re
-from collections.abc import Generator, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
+from ._errors import DataError, IntegrityError, ProgrammingError
 from ._params import Params, encode
 from ._swath import Table
 
@@ -21,42 +21,82 @@ _PLAIN_INSERT = re.compile(
 )
 _VALUES_PER_BATCH = 1_000_000
 _PLACEHOLDERS_PER_STATEMENT = 5_000
+# Registering a table takes longer than binding fewer rows does.
+_TABLE_ROWS_MIN = 50
 
 
-def batch_statements(
-    connection: Connection, operation: str, rows: Iterable[Params]
-) -> Generator[tuple[str, Params]]:
-    """Statements with their parameters, which have the effect of running `operation` for each row."""
+def run_many(
+    connection: Connection, operation: str, rows: Iterable[Params], run: Callable[[str, Params], int]
+) -> Iterator[int]:
+    """Has the effect of `run` for each row, with fewer statements. Yields the counts that these return."""
     insert = _PLAIN_INSERT.fullmatch(operation)
     if not insert:
-        yield from ((operation, row) for row in rows)
+        yield from (run(operation, row) for row in rows)
         return
     head, placeholders = insert.groups()
-    width, rows = placeholders.count("?"), iter(rows)
-    while batch := list(itertools.islice(rows, _VALUES_PER_BATCH // width + 1)):
-        if not all(isinstance(row, (tuple, list)) and len(row) == width for row in batch):
-            yield from ((operation, row) for row in batch)
-        elif (table := _to_table(batch)) is not None:
-            # The engine does not list tables with this prefix.
-            name = f"__swath_batch_{id(table)}"
-            connection.register(name, table)
+    width = placeholders.count("?")
+    for batch in _split(rows, _VALUES_PER_BATCH // width + 1):
+        is_regular = all(isinstance(row, tuple) and len(row) == width for row in batch)
+        table = _to_table(batch) if is_regular and len(batch) >= _TABLE_ROWS_MIN else None
+        step = len(batch) if table else _PLACEHOLDERS_PER_STATEMENT // width + 1 if is_regular else 1
+        for part in (batch[start : start + step] for start in range(0, len(batch), step)):
+            if len(part) == 1:
+                yield run(operation, part[0])
+                continue
             try:
-                yield f"{head} SELECT * FROM {name}", ()
-            finally:
-                connection.unregister(name)
-        else:
-            step = _PLACEHOLDERS_PER_STATEMENT // width + 1
-            for part in (batch[start : start + step] for start in range(0, len(batch), step)):
-                yield f"{head} VALUES {', '.join([placeholders] * len(part))}", [value for row in part for value in row]
+                if table:
+                    count = _insert_table(connection, head, table, run)
+                else:
+                    sql = f"{head} VALUES {', '.join([placeholders] * len(part))}"
+                    count = run(sql, [value for row in part for value in row])
+            except (DataError, IntegrityError, ProgrammingError):
+                # A failed write has also failed its transaction.
+                if connection._is_in_transaction():
+                    raise
+            else:
+                yield count
+                continue
+            # The rows before the bad one must stay, and the error must be its own.
+            yield from (run(operation, row) for row in part)
+
+
+def _split(rows: Iterable[Params], count: int) -> Iterator[list[Any]]:
+    """Lists of up to `count` rows. If `rows` fails, those before the failure still come first."""
+    batch: list[Any] = []
+    try:
+        for row in rows:
+            # A generator may change a row once it has yielded it.
+            batch.append(tuple(row) if isinstance(row, list) else row)
+            if len(batch) == count or not isinstance(batch[-1], tuple):
+                yield batch
+                batch = []
+    except Exception:
+        if batch:
+            yield batch
+        raise
+    if batch:
+        yield batch
+
+
+def _insert_table(connection: Connection, head: str, table: Table, run: Callable[[str, Params], int]) -> int:
+    # The engine does not list tables with this prefix.
+    name = f"__swath_batch_{id(table)}"
+    connection.register(name, table)
+    try:
+        return run(f"{head} SELECT * FROM {name}", ())
+    finally:
+        connection.unregister(name)
 
 
 def _to_table(rows: list[Any]) -> Table | None:
     """None if the values must be bound one by one, which also reports those that are invalid."""
-    columns = list(zip(*rows))
-    if not all(map(_has_one_type, columns)):
+    columns = {f"c{index}": list(column) for index, column in enumerate(zip(*rows))}
+    if table := Table.from_plain_lists(columns):
+        return table
+    if not all(map(_has_one_type, columns.values())):
         return None
     try:
-        return Table.from_lists({f"c{index}": list(map(encode, column)) for index, column in enumerate(columns)})
+        return Table.from_lists({name: list(map(encode, column)) for name, column in columns.items()})
     except ValueError:
         return None
 

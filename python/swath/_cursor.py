@@ -6,7 +6,6 @@ import itertools
 import sys
 from collections import deque
 from collections.abc import Iterable, Iterator
-from contextlib import closing
 from typing import TYPE_CHECKING
 
 from . import _batching, _to_sql, _values
@@ -72,11 +71,13 @@ class Cursor(Exports):
         return self
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Params]) -> Cursor:
-        """Runs a statement once for each set of parameters. Each run takes effect on its own."""
-        if _to_sql.is_caller():
-            self._execute_in_batches(operation, seq_of_parameters)
-        else:
-            self._execute_all((operation, parameters) for parameters in seq_of_parameters)
+        """Runs a statement once for each set of parameters. If one run fails, the earlier ones have taken effect.
+
+        A plain `INSERT ... VALUES (?, ...)` adds up to about a million values in each commit.
+        """
+        self._reset()
+        counts = list(_batching.run_many(self._native, operation, seq_of_parameters, self._count_rows))
+        self.rowcount = -1 if -1 in counts else sum(counts)
         return self
 
     def fetchone(self) -> Row | None:
@@ -133,14 +134,8 @@ class Cursor(Exports):
         if execution.kind != "done":
             self.description = self._native._describe_columns(table)
 
-    def _execute_all(self, statements: Iterable[tuple[str, Params]]) -> None:
-        self._reset()
-        counts = [self.execute(*statement).rowcount for statement in statements]
-        self.rowcount = -1 if -1 in counts else sum(counts)
-
-    def _execute_in_batches(self, operation: str, seq_of_parameters: Iterable[Params]) -> None:
-        with closing(_batching.batch_statements(self._native, operation, seq_of_parameters)) as statements:
-            self._execute_all(statements)
+    def _count_rows(self, operation: str, parameters: Params) -> int:
+        return self.execute(operation, parameters).rowcount
 
     def _check_open(self) -> None:
         if self._is_closed:

@@ -139,8 +139,7 @@ def _series_by_value(pandas: Any, table: Table, arrow_type: str) -> Any:
     """Converts a column without pyarrow, which is much slower."""
     if arrow_type.startswith("Timestamp(ns"):
         # Python's datetime has no nanoseconds.
-        raw = table.values(0, lambda raw, *_: raw)
-        series = pandas.Series(pandas.to_datetime(pandas.array(raw, dtype="Int64"), unit="ns"))
+        series = pandas.Series(pandas.to_datetime(pandas.array(table.ticks(0), dtype="Int64"), unit="ns"))
         zone = arrow_type.partition('"')[2][:-2]
         return series.dt.tz_localize("UTC").dt.tz_convert(zone) if zone else series
     values = _values.column(table, 0)

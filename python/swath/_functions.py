@@ -16,7 +16,7 @@ from typing import Any
 from . import _export, _nested, _objects, _values
 from ._arrow import import_arrow
 from ._errors import Error, ProgrammingError, from_engine
-from ._swath import Handle, Table
+from ._swath import Handle, Table, call_by_row
 
 _SQL_TYPES = {
     bool: "BOOLEAN",
@@ -75,16 +75,13 @@ class Function:
             _thread.running = None
 
     def _call_by_row(self, arguments: Table) -> Table:
-        handles, results = self._running(), []
-        for row in _values.rows(arguments):
-            # The engine looks for a cancellation only between batches, which may take minutes here.
-            while handles and handles[-1].is_canceled():
-                handles.pop()
-            if not handles:
-                raise _Canceled("stopped")
-            results.append(self._function(*row) if self._takes_nulls or None not in row else None)
+        columns = [_values.column(arguments, index) for index in range(len(arguments.fields()))]
+        results = call_by_row(self._function, columns, len(arguments), self._takes_nulls, self._running())
+        if results is None:
+            raise _Canceled("stopped")
         if self._nested_type is None:
-            return Table.from_lists({"result": _objects.encode(results, rounds=self._rounds)})
+            table = Table.from_plain_lists({"result": results})
+            return table or Table.from_lists({"result": _objects.encode(results, rounds=self._rounds)})
         import pyarrow
 
         return import_arrow(pyarrow.table({"result": _nested.to_array(pyarrow, results, self._nested_type)}))

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from datetime import date, datetime, timedelta, timezone, tzinfo
+from datetime import datetime, timedelta, timezone, tzinfo
 from decimal import Decimal
+from operator import methodcaller
 from typing import Any
 
 from ._errors import DataError, Note, warn
@@ -15,7 +16,6 @@ Row = tuple[Any, ...]
 
 EPOCH = datetime(1970, 1, 1)
 EPOCH_UTC = EPOCH.replace(tzinfo=timezone.utc)
-_MICROSECONDS = 1_000_000
 
 
 def rows(table: Table) -> list[Row]:
@@ -26,45 +26,35 @@ def rows(table: Table) -> list[Row]:
 
 def column(table: Table, index: int) -> list[Any]:
     """The values of one column."""
-    is_truncated = False
-
-    def decode(raw: list[Any], kind: str, per_second: int, zone: str | None) -> list[Any]:
-        nonlocal is_truncated
-        if per_second > _MICROSECONDS:
-            is_truncated = is_truncated or any(value % 1000 for value in raw if value)
-        convert = _converter(kind, per_second, zone)
-        return [None if value is None else convert(value) for value in raw]
-
+    decoder = _Decoder()
     try:
-        values = table.values(index, decode)
+        values = table.values(index, decoder)
     except (OverflowError, ValueError) as error:
         message = f"cannot convert column `{table.fields()[index][0]}` to Python: {error}"
         raise DataError(message, ["cast the column to VARCHAR, or use .arrow()"]) from None
-    if is_truncated:
+    if decoder.is_truncated:
         name = table.fields()[index][0]
         warn(Note(f"nanoseconds in `{name}` were dropped; .pl() and .arrow() keep them", "rounded"))
     return values
 
 
-def _converter(kind: str, per_second: int, zone: str | None) -> Callable[[Any], Any]:
-    def duration(value: int) -> timedelta:
-        return timedelta(0, 0, value * _MICROSECONDS // per_second)
+class _Decoder:
+    """Finishes the values that the native module passes in raw form."""
 
-    if kind == "timestamp" and zone:
-        local = _time_zone(zone)
-        return lambda value: (EPOCH_UTC + duration(value)).astimezone(local)
-    epoch = EPOCH.toordinal()
-    converters: dict[str, Callable[[Any], Any]] = {
-        "date": lambda days: date.fromordinal(epoch + days),
-        "decimal": Decimal,
-        "duration": duration,
-        "interval": _interval,
-        "map": _map,
-        "struct": _struct,
-        "time": lambda value: (EPOCH + _within_a_day(duration(value))).time(),
-        "timestamp": lambda value: EPOCH + duration(value),
-    }
-    return converters[kind]
+    # Set by the native module.
+    is_truncated = False
+
+    def __call__(self, raw: list[Any], kind: str, zone: str | None) -> list[Any]:
+        converters: dict[str, Callable[[Any], Any]] = {
+            "decimal": Decimal,
+            "duration": lambda microseconds: timedelta(0, 0, microseconds),
+            "instant": methodcaller("astimezone", zone and _time_zone(zone)),
+            "interval": _interval,
+            "map": _map,
+            "struct": _struct,
+        }
+        convert = converters[kind]
+        return [None if value is None else convert(value) for value in raw]
 
 
 def _time_zone(name: str) -> tzinfo:
@@ -79,12 +69,6 @@ def _time_zone(name: str) -> tzinfo:
     except zoneinfo.ZoneInfoNotFoundError:
         # The instant is the same in every zone.
         return timezone.utc
-
-
-def _within_a_day(duration: timedelta) -> timedelta:
-    if duration.days:
-        raise ValueError("time is out of range")
-    return duration
 
 
 def _interval(parts: tuple[int, int, int]) -> timedelta | Interval:

@@ -1,15 +1,12 @@
 """A strict DB-API 2.0 driver, for tools that rely on the letter of PEP 249.
 
-Unlike with `swath.connect`, the count of a write is not a result set, closing twice is an error,
-and `executemany` inserts rows in batches.
+Unlike with `swath.connect`, the count of a write is not a result set, and closing twice is an error.
 
-A batch has up to about a million values. The count of a write is in `rowcount`, and the exceptions are also attributes
-of a connection.
+The count of a write is in `rowcount`, and the exceptions are also attributes of a connection.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import Any
 
 from . import (  # noqa: F401 (PEP 249 requires these of the module)
@@ -146,11 +143,6 @@ class Cursor(_cursor.Cursor):
             self.description = None
         elif outcome[0].is_write and self._state.pending is not None:
             self.rowcount = len(self._state.pending)
-        return self
-
-    def executemany(self, operation: str, seq_of_parameters: Iterable[Params]) -> Cursor:
-        """Runs a statement for each set of parameters. Each batch of a plain INSERT takes effect on its own."""
-        self._execute_in_batches(operation, seq_of_parameters)
         return self
 
     def _check_open(self) -> None:

@@ -219,3 +219,28 @@ def test_an_error_quotes_no_signature():
     with pytest.raises(swath.Error, match=r"sig=\*{6}'") as raised:
         swath.connect().execute("SELECT nothing, 'https://host/a.csv?sig=SECRET'")
     assert "SECRET" not in str(raised.value)
+
+
+@pytest.mark.parametrize("count", [5, 200])
+@pytest.mark.parametrize("bad_row", [(0, "again"), ("no number", "x"), (None, "x"), (1000,), (1000, object())])
+def test_executemany_keeps_the_rows_before_a_bad_one(count, bad_row):
+    with swath.connect() as connection:
+        connection.execute("CREATE TABLE t (id INT PRIMARY KEY, name TEXT)")
+        rows = [(number, f"row {number}") for number in range(count)]
+        with pytest.raises(swath.Error):
+            connection.executemany("INSERT INTO t VALUES (?, ?)", [*rows, bad_row, (2000, "later")])
+        assert connection.execute("FROM t").fetchall() == rows
+
+
+def test_executemany_takes_each_row_as_a_generator_yields_it():
+    def generate():
+        row = [0]
+        for row[0] in range(100):
+            yield row
+        raise KeyError("the source has failed")
+
+    with swath.connect() as connection:
+        connection.execute("CREATE TABLE t (id INT)")
+        with pytest.raises(KeyError):
+            connection.executemany("INSERT INTO t VALUES (?)", generate())
+        assert connection.execute("FROM t").fetchall() == [(number,) for number in range(100)]

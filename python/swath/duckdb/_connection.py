@@ -67,7 +67,7 @@ class DuckDBPyConnection(_connection.Connection):
 
     def executemany(self, query: str, parameters: Iterable[Params] = ()) -> DuckDBPyConnection:  # type: ignore[override]
         """Runs a statement for each set of parameters. A plain INSERT adds many rows in each commit."""
-        self._new_last_cursor()._execute_in_batches(query, parameters)
+        self._new_last_cursor().executemany(query, parameters)
         return self
 
     def sql(self, query: str, params: Params | None = None) -> Any:
