@@ -62,9 +62,13 @@ fn a_constant_key_needs_no_fallback() {
     let table = "CREATE TABLE t AS SELECT n, n % 3 AS y, n % 50 AS k FROM range(100000) r(n)";
     let sql = "SELECT y, k, sum(n) FROM t WHERE y = 1 GROUP BY y, k ORDER BY y, k";
     let (fast, plain) = (open("1GB", false, table), open("1GB", true, table));
-    assert_eq!(run(&fast, sql), run(&plain, sql));
-    let plan = run(&fast, &format!("EXPLAIN {sql}")).concat().concat();
-    assert!(!plan.contains("[fallback]"), "{plan}");
+    // With one partition, and with several.
+    for small_plan_bytes in ["1GB", "0"] {
+        run(&fast, &format!("SET swath.small_plan_bytes = '{small_plan_bytes}'"));
+        assert_eq!(run(&fast, sql), run(&plain, sql));
+        let plan = run(&fast, &format!("EXPLAIN {sql}")).concat().concat();
+        assert!(!plan.contains("[fallback]"), "{plan}");
+    }
 }
 
 #[test]

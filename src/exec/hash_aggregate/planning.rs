@@ -87,7 +87,7 @@ fn replace_both_phases(aggregate: &AggregateExec) -> Result<Option<Plan>> {
             let Some(exchange) = aggregate.input().downcast_ref::<RepartitionExec>() else {
                 return Ok(None);
             };
-            let Some(partial) = aggregate_below(exchange) else {
+            let Some(partial) = as_aggregate(exchange.input()) else {
                 return Ok(None);
             };
             let is_pair = *partial.mode() == AggregateMode::Partial && !exchange.preserve_order();
@@ -96,6 +96,16 @@ fn replace_both_phases(aggregate: &AggregateExec) -> Result<Option<Plan>> {
             }
             let exchange = Some(exchange.partitioning().clone());
             let phases = Phases::new(aggregate.clone(), partial.clone(), exchange);
+            Ok(phases.map(HashAggregateExec::new_plan))
+        }
+        // A barrier has kept the rules from combining the phases of one partition.
+        AggregateMode::Final if aggregate.input().is::<PropertyBarrierExec>() => {
+            let Some(partial) = as_aggregate(aggregate.input()) else { return Ok(None) };
+            let is_pair = *partial.mode() == AggregateMode::Partial;
+            if !is_pair || !supports_shared_tables(partial) || !has_no_order_or_limit(aggregate) {
+                return Ok(None);
+            }
+            let phases = Phases::new(aggregate.clone(), partial.clone(), None);
             Ok(phases.map(HashAggregateExec::new_plan))
         }
         AggregateMode::Single | AggregateMode::SinglePartitioned
@@ -108,10 +118,9 @@ fn replace_both_phases(aggregate: &AggregateExec) -> Result<Option<Plan>> {
     }
 }
 
-/// The aggregate that feeds an exchange. One with a constant key is behind a barrier, which only
-/// grouping sets still need in a finished plan.
-fn aggregate_below(exchange: &RepartitionExec) -> Option<&AggregateExec> {
-    let input = exchange.input();
+/// The aggregate that an input is. One with a constant key is behind a barrier, which only grouping
+/// sets still need in a finished plan.
+fn as_aggregate(input: &Plan) -> Option<&AggregateExec> {
     if !input.is::<PropertyBarrierExec>() {
         return input.downcast_ref::<AggregateExec>();
     }
