@@ -5,6 +5,7 @@
 
 pub mod arrow_serde;
 pub mod calendar;
+pub mod carried_option;
 pub mod command_line;
 pub mod commit_point;
 pub mod comparison_key;

@@ -3,15 +3,15 @@
 //! Such a plan gets one partition, and none of the physical rules whose gain is less than their own
 //! cost. Work is measured as the bytes that operators and expressions read.
 
-use std::any::Any;
-
-use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::array::{Array, AsArray, RecordBatch};
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::config::{ConfigEntry, ConfigExtension, ConfigOptions, ExtensionOptions};
+use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::common::{Result, ScalarValue, plan_err};
+use datafusion::common::{Column, ScalarValue};
 use datafusion::logical_expr::{Expr, LogicalPlan, Operator, TableScan};
+use swath_common::nested_types::list_item;
 use swath_common::traverse::Traverse;
+use swath_functions::bounds::size::{VIEW_BYTES, Views, array_bytes};
 use swath_functions::registry::{Property, has_property, is_built_in, is_linear};
 use swath_plan::inspect::{is_subquery, unaliased};
 
@@ -31,7 +31,7 @@ const PATTERN_LEN_MAX_BYTES: usize = 64;
 pub enum Case {
     /// Each row of a join has one partner, and each built-in function is as fast as usual.
     Likely,
-    /// Nothing is, so the work is an upper bound. The plan must also be free of side effects.
+    /// Nothing is, so the work is an upper bound.
     Worst,
 }
 
@@ -78,7 +78,7 @@ impl Estimator {
             bytes: inputs.iter().map(|input| input.bytes).sum(),
         };
         let mut size = match (node, &inputs[..]) {
-            (LogicalPlan::TableScan(scan), _) => measure_scan(scan)?,
+            (LogicalPlan::TableScan(scan), _) => self.measure_scan(scan)?,
             (EmptyRelation(_) | Values(_), _) => Size { rows: 1.0, bytes: 0.0 },
             (Limit(_) | SubqueryAlias(_) | Union(_), _) => return Some(all),
             (Filter(_) | Projection(_), _) => all,
@@ -99,34 +99,60 @@ impl Estimator {
             }
             _ => return None,
         };
-        let (input, mut is_known) = (size, true);
+        let input = size;
         let has_long_values = !node.schema().fields().iter().all(|it| is_short(it.data_type()));
         let adds_columns = matches!(node, Aggregate(_) | Projection(_) | Values(_) | Window(_));
         let measured = node.apply_expressions(|expr| {
-            let read_bytes = self.measure_expr(expr, input);
-            is_known &= read_bytes.is_some();
+            let Some(read_bytes) = self.measure_expr(expr, node, input) else {
+                return Ok(TreeNodeRecursion::Stop);
+            };
             if adds_columns && !matches!(unaliased(expr), Expr::Column(_)) {
-                let long_bytes = read_bytes.filter(|_| has_long_values).unwrap_or(0.0);
+                let long_bytes = if has_long_values { read_bytes } else { 0.0 };
                 size.bytes += long_bytes.max(input.rows * OPERATION_BYTES);
             }
-            Ok(if is_known { TreeNodeRecursion::Continue } else { TreeNodeRecursion::Stop })
+            Ok(TreeNodeRecursion::Continue)
         });
-        (measured.is_ok() && is_known).then_some(())?;
+        if measured.ok()? == TreeNodeRecursion::Stop {
+            return None;
+        }
         if let Values(values) = node {
             size.rows = values.values.len() as f64;
         }
         self.charge(size.bytes).map(|()| size)
     }
 
-    /// Returns the bytes that an expression reads, to which its result is proportional.
-    fn measure_expr(&mut self, expr: &Expr, input: Size) -> Option<f64> {
+    fn measure_scan(&self, scan: &TableScan) -> Option<Size> {
+        let schema = scan.source.schema();
+        let is_read = |idx: &usize| scan.projection.as_ref().is_none_or(|read| read.contains(idx));
+        let columns = Vec::from_iter((0..schema.fields().len()).filter(is_read));
+        if !columns.iter().all(|idx| has_known_size(schema.field(*idx).data_type())) {
+            return None;
+        }
+        read_batches(provider_of(scan)?.as_ref(), |batches: &[&RecordBatch]| {
+            let mut size = Size::default();
+            for batch in batches {
+                let arrays = columns.iter().filter_map(|idx| batch.columns().get(*idx));
+                size.rows += batch.num_rows() as f64;
+                size.bytes += arrays.map(|array| measure_array(array) as f64).sum::<f64>();
+                if size.bytes > self.left_bytes {
+                    return None;
+                }
+            }
+            Some(size)
+        })?
+    }
+
+    /// Returns the bytes that an expression of a node reads, to which its result is proportional.
+    fn measure_expr(&mut self, expr: &Expr, node: &LogicalPlan, input: Size) -> Option<f64> {
         if matches!(unaliased(expr), Expr::Column(_)) {
             return Some(0.0);
         }
-        let (mut read_bytes, mut operation_count, mut factor) = (0.0, 0.0, 1.0);
+        let mut read_bytes = 0.0;
+        let mut operation_count = 0.0;
+        let mut factor = 1.0;
         let has_unknown = expr.exists(|part| {
             match part {
-                Expr::Column(_) => read_bytes += input.bytes,
+                Expr::Column(column) => read_bytes += measure_column(column, node, input),
                 Expr::Literal(value, _) => read_bytes += input.rows * literal_bytes(value),
                 _ => operation_count += 1.0,
             }
@@ -136,7 +162,9 @@ impl Estimator {
             }
             Ok(cost.is_none())
         });
-        (!has_unknown.ok()?).then_some(())?;
+        if has_unknown.ok()? {
+            return None;
+        }
         self.charge(factor * read_bytes + operation_count * input.rows * OPERATION_BYTES)?;
         Some(read_bytes)
     }
@@ -145,7 +173,6 @@ impl Estimator {
     fn find_cost(&self, expr: &Expr) -> Option<Cost> {
         let likely_expensive = (self.case == Case::Likely).then_some(Cost::Expensive);
         let name = match expr {
-            _ if self.case == Case::Worst && expr.is_volatile_node() => return None,
             Expr::ScalarFunction(call) => call.name(),
             Expr::AggregateFunction(call) => call.func.name(),
             Expr::WindowFunction(call) => call.fun.name(),
@@ -156,7 +183,7 @@ impl Estimator {
             _ => return (!is_subquery(expr)).then_some(Cost::Cheap),
         };
         if !is_linear(name) {
-            return likely_expensive.filter(|_| is_built_in(name));
+            return if is_built_in(name) { likely_expensive } else { None };
         }
         Some(if has_property(name, Property::Expensive) { Cost::Expensive } else { Cost::Cheap })
     }
@@ -168,24 +195,35 @@ enum Cost {
     Expensive,
 }
 
-fn measure_scan(scan: &TableScan) -> Option<Size> {
-    let is_read = |idx: &usize| scan.projection.as_ref().is_none_or(|read| read.contains(idx));
-    let columns = Vec::from_iter((0..scan.source.schema().fields().len()).filter(is_read));
-    read_batches(provider_of(scan)?.as_ref(), |batches| Size {
-        rows: batches.iter().map(|batch| batch.num_rows() as f64).sum(),
-        bytes: batches.iter().map(|batch| measure_columns(batch, &columns) as f64).sum(),
-    })
+/// String views may share their bytes, which an operator reads once for each row.
+fn measure_array(array: &dyn Array) -> usize {
+    let Some(strings) = array.as_string_view_opt() else {
+        return array_bytes(array, Views::Copied);
+    };
+    let is_inline = strings.data_buffers().is_empty();
+    strings.len() * VIEW_BYTES + if is_inline { 0 } else { array_bytes(array, Views::Copied) }
 }
 
-/// An array may be a slice of a larger one, and string views may share their bytes.
-fn measure_columns(batch: &RecordBatch, columns: &[usize]) -> usize {
-    let arrays = columns.iter().filter_map(|idx| batch.columns().get(*idx));
-    arrays
-        .map(|array| match array.data_type().primitive_width() {
-            Some(width) => width * array.len(),
-            None => array.get_buffer_memory_size(),
-        })
-        .sum()
+/// Whether [`array_bytes`] counts all that the values of a type represent.
+fn has_known_size(data_type: &DataType) -> bool {
+    use DataType::{Dictionary, FixedSizeBinary, LargeListView, ListView, RunEndEncoded, Union};
+    match data_type {
+        Dictionary(..) | FixedSizeBinary(_) | RunEndEncoded(..) | Union(..) => false,
+        ListView(_) | LargeListView(_) => false,
+        DataType::Map(entries, _) => has_known_size(entries.data_type()),
+        DataType::Struct(fields) => fields.iter().all(|field| has_known_size(field.data_type())),
+        other => list_item(other).is_none_or(|item| has_known_size(item.data_type())),
+    }
+}
+
+/// A column of variable width may have all bytes of the input.
+fn measure_column(column: &Column, node: &LogicalPlan, input: Size) -> f64 {
+    let find_width = |plan: &LogicalPlan| {
+        let idx = plan.schema().maybe_index_of_column(column)?;
+        plan.schema().field(idx).data_type().primitive_width()
+    };
+    let width = node.inputs().into_iter().find_map(find_width);
+    width.map_or(input.bytes, |width| input.rows * width as f64)
 }
 
 fn is_short(data_type: &DataType) -> bool {
@@ -220,34 +258,15 @@ impl SmallPlan {
     }
 }
 
-impl ConfigExtension for SmallPlan {
-    const PREFIX: &'static str = "swath_small_plan";
-}
-
-impl ExtensionOptions for SmallPlan {
-    fn as_any(&self) -> &dyn Any {
-        self
-    }
-
-    fn as_any_mut(&mut self) -> &mut dyn Any {
-        self
-    }
-
-    fn cloned(&self) -> Box<dyn ExtensionOptions> {
-        Box::new(self.clone())
-    }
-
-    fn set(&mut self, key: &str, _: &str) -> Result<()> {
-        plan_err!("unknown setting `{key}`")
-    }
-
-    fn entries(&self) -> Vec<ConfigEntry> {
-        Vec::new()
-    }
-}
+swath_common::carried_option!(SmallPlan, "swath_small_plan");
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use datafusion::arrow::array::{DictionaryArray, Int8Array, UInt32Array};
+    use datafusion::arrow::compute::take;
+    use datafusion::common::Result;
     use datafusion::prelude::SessionContext;
     use swath_testing::block_on;
 
@@ -267,7 +286,6 @@ mod tests {
             ("SELECT repeat(s, n) FROM t", [true, false]),
             ("SELECT levenshtein(s, s) FROM t", [true, false]),
             ("SELECT s ~ s FROM t", [true, false]),
-            ("SELECT n + random() FROM t", [true, false]),
             ("SELECT a.n FROM t a JOIN t b ON a.n < b.n", [false, false]),
             ("SELECT * FROM range(3)", [false, false]),
         ] {
@@ -275,6 +293,20 @@ mod tests {
             let found = [Case::Likely, Case::Worst].map(|case| fits(&plan, case, 64 << 20));
             assert_eq!(found, expected, "{sql}");
             assert!(!fits(&plan, Case::Likely, 1000), "{sql}");
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn a_shared_string_counts_for_each_row() -> Result<()> {
+        let context = SessionContext::new();
+        let string = ScalarValue::Utf8View(Some("x".repeat(10_000)));
+        let one = string.to_array()?;
+        let repeated = take(&one, &UInt32Array::from(vec![0; 10_000]), None)?;
+        let encoded = DictionaryArray::new(Int8Array::from(vec![0; 10_000]), Arc::clone(&one));
+        for (column, is_small) in [(one, true), (repeated, false), (Arc::new(encoded), false)] {
+            let rows = context.read_batch(RecordBatch::try_from_iter([("s", column)])?)?;
+            assert_eq!(fits(rows.logical_plan(), Case::Worst, 64 << 20), is_small);
         }
         Ok(())
     }

@@ -8,8 +8,9 @@
 //! - [`abandon`]: planning itself may take long. It cannot move to another thread, so the attempt
 //!   ends, and the next one starts in the pool.
 //!
-//! Invariant: on the caller's thread, a statement reads no file, calls no code of the program, and
-//! does a bounded amount of work. An attempt is abandoned only before it has had any effect.
+//! Invariant: on the caller's thread, a statement reads no file, calls no function or table of the
+//! program, and does a bounded amount of work. An attempt is abandoned only before it has had any
+//! effect.
 
 use std::cell::Cell;
 use std::pin::Pin;

@@ -7,14 +7,13 @@
 //! There is no timeout unless the session sets one, because machine load must not decide whether a
 //! statement succeeds. The timer counts CPU time where the operating system reports it.
 
-use std::any::Any;
 use std::fmt;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use datafusion::common::config::{ConfigEntry, ConfigExtension, ConfigOptions, ExtensionOptions};
+use datafusion::common::Result as DataFusionResult;
+use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::Transformed;
-use datafusion::common::{Result as DataFusionResult, plan_err};
 use datafusion::error::DataFusionError;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
@@ -257,31 +256,7 @@ impl Drop for Paused<'_> {
 #[derive(Debug, Clone)]
 struct TimerExtension(Weak<State>);
 
-impl ConfigExtension for TimerExtension {
-    const PREFIX: &'static str = "swath_timer";
-}
-
-impl ExtensionOptions for TimerExtension {
-    fn as_any(&self) -> &dyn Any {
-        self
-    }
-
-    fn as_any_mut(&mut self) -> &mut dyn Any {
-        self
-    }
-
-    fn cloned(&self) -> Box<dyn ExtensionOptions> {
-        Box::new(self.clone())
-    }
-
-    fn set(&mut self, key: &str, _: &str) -> DataFusionResult<()> {
-        plan_err!("unknown setting `{key}`")
-    }
-
-    fn entries(&self) -> Vec<ConfigEntry> {
-        Vec::new()
-    }
-}
+swath_common::carried_option!(TimerExtension, "swath_timer");
 
 /// A rule that changes nothing, and fails if the statement must stop.
 #[derive(Debug)]

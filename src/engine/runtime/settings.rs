@@ -184,6 +184,21 @@ macro_rules! switch {
     };
 }
 
+/// Declares a setting that is a number of bytes.
+macro_rules! size {
+    ($name:literal, $field:ident, $description:literal) => {
+        Declaration {
+            name: $name,
+            description: $description,
+            show: |settings| settings.$field.to_string(),
+            set: |settings, given| {
+                settings.$field = given.to_size()?;
+                Ok(())
+            },
+        }
+    };
+}
+
 const DECLARED: &[Declaration] = &[
     switch!(
         "reuse",
@@ -270,24 +285,16 @@ const DECLARED: &[Declaration] = &[
         immediate_file_writes,
         "In a transaction, commit a write that has no rollback at once instead of refusing it"
     ),
-    Declaration {
-        name: "single_task_bytes",
-        description: "Input size below which a statement whose row order is visible runs as one task",
-        show: |settings| settings.single_task_bytes.to_string(),
-        set: |settings, given| {
-            settings.single_task_bytes = given.to_size()?;
-            Ok(())
-        },
-    },
-    Declaration {
-        name: "small_plan_bytes",
-        description: "Work up to which a plan over tables in memory runs as one task, on the calling thread",
-        show: |settings| settings.small_plan_bytes.to_string(),
-        set: |settings, given| {
-            settings.small_plan_bytes = given.to_size()?;
-            Ok(())
-        },
-    },
+    size!(
+        "single_task_bytes",
+        single_task_bytes,
+        "Input size below which a statement whose row order is visible runs as one task"
+    ),
+    size!(
+        "small_plan_bytes",
+        small_plan_bytes,
+        "Work up to which a plan over tables in memory runs as one task, on the calling thread"
+    ),
     switch!(
         "plan_cache",
         plan_cache,

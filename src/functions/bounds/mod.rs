@@ -12,12 +12,11 @@ pub mod lambdas;
 pub mod size;
 pub mod size_check;
 
-use std::any::Any;
 use std::sync::{Arc, Weak};
 
 use datafusion::arrow::array::{Array, UInt32Array};
-use datafusion::common::config::{ConfigEntry, ConfigExtension, ConfigOptions, ExtensionOptions};
-use datafusion::common::{DataFusionError, Result, plan_err};
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::{DataFusionError, Result};
 use datafusion::execution::SessionState;
 use size::Views;
 use swath_common::commit_point::{CommitPoint, interrupted};
@@ -139,28 +138,4 @@ pub fn is_out_of_bounds(error: &DataFusionError) -> bool {
     matches!(kind, Some(ErrorKind::Limit | ErrorKind::Interrupted))
 }
 
-impl ConfigExtension for Bounds {
-    const PREFIX: &'static str = "swath_bounds";
-}
-
-impl ExtensionOptions for Bounds {
-    fn as_any(&self) -> &dyn Any {
-        self
-    }
-
-    fn as_any_mut(&mut self) -> &mut dyn Any {
-        self
-    }
-
-    fn cloned(&self) -> Box<dyn ExtensionOptions> {
-        Box::new(self.clone())
-    }
-
-    fn set(&mut self, key: &str, _: &str) -> Result<()> {
-        plan_err!("unknown setting `{key}`")
-    }
-
-    fn entries(&self) -> Vec<ConfigEntry> {
-        Vec::new()
-    }
-}
+swath_common::carried_option!(Bounds, "swath_bounds");

@@ -8,7 +8,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::ColumnarValue;
 
-pub(crate) const VIEW_BYTES: usize = 16;
+pub const VIEW_BYTES: usize = 16;
 
 /// What happens to the bytes that string views refer to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -26,7 +26,8 @@ pub fn skip_batches(plan: LogicalPlan, bounds: &ArrayBounds) -> Result<LogicalPl
         let Some((filter, scan, table)) = as_filtered_table(&node) else {
             return Ok(Transformed::no(node));
         };
-        let (schema, conditions) = (table.schema(), split_conjunction(&filter.predicate));
+        let schema = table.schema();
+        let conditions = split_conjunction(&filter.predicate);
         let comparisons = conditions.iter().filter_map(|it| Comparison::from_filter(it, &schema));
         let select = |batches: &[&RecordBatch]| select_batches(batches, comparisons, bounds);
         let Some(kept) = read_batches(table, select).flatten() else {
