@@ -50,6 +50,7 @@ mod rule;
 mod shortcuts;
 mod size_checks;
 pub mod small_plan;
+mod streaming_plan;
 pub mod synthetic_scan;
 #[cfg(test)]
 mod testing;

@@ -7,7 +7,8 @@
 //!
 //! Every statement and each of its shared subplans takes this path. On a cluster, the executors run
 //! the last list on each stage, and the aggregate cache runs it on the plan of each file that it
-//! reads. A plain plan skips all but DataFusion's planner and the cache.
+//! reads. A plain plan skips all but DataFusion's planner and the cache, and a [`streaming_plan`]
+//! all but that planner.
 
 use std::sync::Arc;
 
@@ -41,7 +42,7 @@ use super::workarounds::{
     aggregate_dynamic_filter, cast_statistics, join_key_names, unmet_distribution,
     window_string_view,
 };
-use super::{PlanTarget, cardinality, driver, size_checks, trace};
+use super::{PlanTarget, cardinality, driver, size_checks, streaming_plan, trace};
 
 type Plan = Arc<dyn ExecutionPlan>;
 type LogicalPass = fn(LogicalPlan, Goal) -> Result<LogicalPlan>;
@@ -164,6 +165,9 @@ impl Passes {
         logical: LogicalPlan,
         shared_count: &mut usize,
     ) -> Result<Plan> {
+        if SmallPlan::is_set(state.config_options()) && streaming_plan::only_streams(&logical)? {
+            return streaming_plan::create_physical(state, &guard_expressions(logical)?).await;
+        }
         let Some(view) = self.cache.as_ref().filter(|used| used.cache.is_for_view()) else {
             return self.plan_for(Goal::Fastest, state, logical, shared_count).await;
         };
@@ -253,8 +257,7 @@ impl Passes {
         state: &mut SessionState,
         logical: LogicalPlan,
     ) -> Result<Plan> {
-        let logical = size_checks::add_size_checks(logical)?;
-        let logical = trace::logical("cast_statistics", logical, cast_statistics::hide_statistics)?;
+        let logical = guard_expressions(logical)?;
         let logical = trace::logical("join_key_names", logical, join_key_names::name_keys)?;
         // The aggregate cache and the codec of a cluster need an entry for each file.
         if self.target == PlanTarget::Local && self.cache.is_none() {
@@ -336,6 +339,12 @@ impl Passes {
         }
         Ok(logical)
     }
+}
+
+/// What every plan needs before its expressions become physical ones.
+fn guard_expressions(logical: LogicalPlan) -> Result<LogicalPlan> {
+    let logical = size_checks::add_size_checks(logical)?;
+    trace::logical("cast_statistics", logical, cast_statistics::hide_statistics)
 }
 
 /// Leaves the choice to DataFusion if a join has no estimate.

@@ -52,7 +52,7 @@ use crate::workarounds::{
     unmet_distribution, unmet_ordering,
 };
 
-type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
+pub(crate) type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 
 /// Matches the operators without which a rule cannot change a plan.
 type Trigger = fn(&Plan, &ConfigOptions) -> bool;

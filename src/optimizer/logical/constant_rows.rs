@@ -5,17 +5,19 @@
 //! the expression that the analyzer makes of those casts. If anything fails, the plan stays as it
 //! is, so that errors are reported in the usual way.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions};
-use datafusion::arrow::compute::interleave;
+use datafusion::arrow::compute::{CastOptions, cast_with_options, interleave};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema};
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, DFSchemaRef, Result, ScalarValue};
 use datafusion::datasource::MemTable;
 use datafusion::execution::SessionState;
+use datafusion::functions::core::arrow_cast::ArrowCastFunc;
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
 use datafusion::logical_expr::{Cast, EmptyRelation, Expr, ExprSchemable, LogicalPlan, Values};
 use datafusion::physical_expr::create_physical_expr;
@@ -35,6 +37,22 @@ pub fn evaluate(plan: &LogicalPlan, state: &SessionState) -> Option<RecordBatch>
     let rows = if is_constant(plan) { evaluate_node(plan, state)? } else { simplify(plan, state)? };
     trace::record_rule("constant_rows");
     Some(rows)
+}
+
+/// The value of a literal with any casts.
+pub(crate) fn evaluate_expr(expr: &Expr, state: &SessionState) -> Option<ScalarValue> {
+    let mut casts = Vec::new();
+    let operand = split_casts(expr, &mut |target| casts.push(target));
+    // A value cannot carry the metadata of a literal.
+    if matches!(operand, Expr::Literal(_, Some(_))) {
+        return None;
+    }
+    let value = as_value(operand)?;
+    if casts.is_empty() {
+        return Some(value.into_owned());
+    }
+    let converted = convert(vec![(value.to_array().ok()?, casts)], state)?;
+    ScalarValue::try_from_array(&converted[0], 0).ok()
 }
 
 /// Whether [`evaluate`] may have a result, because a plan reads no table.
@@ -125,7 +143,21 @@ fn is_constant(plan: &LogicalPlan) -> bool {
 
 /// Whether an expression is a literal or a column, with any casts.
 fn is_conversion(expr: &Expr) -> bool {
-    matches!(split_casts(expr, &mut |_| ()), Expr::Literal(..) | Expr::Column(_))
+    let operand = split_casts(expr, &mut |_| ());
+    matches!(operand, Expr::Column(_)) || as_value(operand).is_some()
+}
+
+/// The value of a literal, or of the call of `arrow_cast` that stands for a typed parameter.
+fn as_value(expr: &Expr) -> Option<Cow<'_, ScalarValue>> {
+    let Expr::ScalarFunction(call) = expr else { return expr.as_literal().map(Cow::Borrowed) };
+    let [Expr::Literal(value, None), Expr::Literal(name, None)] = &call.args[..] else {
+        return None;
+    };
+    if !call.func.inner().is::<ArrowCastFunc>() {
+        return None;
+    }
+    let target = name.try_as_str()??.parse::<DataType>().ok().filter(DataType::is_primitive)?;
+    value.cast_to(&target).ok().map(Cow::Owned)
 }
 
 /// Visits the targets of the casts of an expression, outermost first, and returns their operand.
@@ -158,7 +190,7 @@ fn evaluate_node(plan: &LogicalPlan, state: &SessionState) -> Option<RecordBatch
                     Expr::Column(source) => Arc::clone(
                         input.column(projection.input.schema().maybe_index_of_column(source)?),
                     ),
-                    other => other.as_literal()?.to_array_of_size(input.num_rows()).ok()?,
+                    other => as_value(other)?.to_array_of_size(input.num_rows()).ok()?,
                 };
                 Some((values, casts))
             });
@@ -184,13 +216,13 @@ fn evaluate_values(rows: &Values, state: &SessionState) -> Option<Vec<ArrayRef>>
         let mut cells = Vec::with_capacity(rows.values.len());
         for row in &rows.values {
             let mut casts = Vec::new();
-            let value = split_casts(&row[idx], &mut |target| casts.push(target)).as_literal()?;
+            let value = as_value(split_casts(&row[idx], &mut |target| casts.push(target)))?;
             let group = *known.entry((value.data_type(), casts)).or_insert_with_key(|key| {
                 groups.push((Vec::new(), key.1.clone()));
                 groups.len() - 1
             });
             cells.push((group - first, groups[group].0.len()));
-            groups[group].0.push(value.clone());
+            groups[group].0.push(value.into_owned());
         }
         columns.push((first..groups.len(), cells));
     }
@@ -209,7 +241,17 @@ fn evaluate_values(rows: &Values, state: &SessionState) -> Option<Vec<ArrayRef>>
 }
 
 /// Applies casts to arrays of any lengths. The analyzer runs once for all of them.
-fn convert(operands: Vec<(ArrayRef, Casts<'_>)>, state: &SessionState) -> Option<Vec<ArrayRef>> {
+fn convert(
+    mut operands: Vec<(ArrayRef, Casts<'_>)>,
+    state: &SessionState,
+) -> Option<Vec<ArrayRef>> {
+    let options = CastOptions { safe: false, ..CastOptions::default() };
+    for (values, casts) in &mut operands {
+        while let Some(target) = casts.pop_if(|it| keeps_values(values.data_type(), it.data_type()))
+        {
+            *values = cast_with_options(values, target.data_type(), &options).ok()?;
+        }
+    }
     let field =
         |idx: usize| Field::new(column_name(idx), operands[idx].0.data_type().clone(), true);
     let pending = Vec::from_iter((0..operands.len()).filter(|idx| !operands[*idx].1.is_empty()));
@@ -238,6 +280,11 @@ fn convert(operands: Vec<(ArrayRef, Casts<'_>)>, state: &SessionState) -> Option
         results[idx] = expr.evaluate(&input).ok()?.into_array(input.num_rows()).ok()?;
     }
     Some(results)
+}
+
+/// Whether a cast gives the same value or fails, so that it needs no analyzer.
+fn keeps_values(from: &DataType, to: &DataType) -> bool {
+    from == to || from.is_integer() && to.is_integer() || from.is_string() && to.is_string()
 }
 
 fn schema_of(fields: Vec<Field>) -> Option<DFSchemaRef> {

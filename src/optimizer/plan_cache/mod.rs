@@ -4,7 +4,7 @@
 //! bound plan -> template -> (analyzer and logical rules, on a miss) -> optimized plan
 //! ```
 //!
-//! A template has [`parameters`] in place of compared and assigned literals, and [`slots`] in place
+//! A template has [`parameters`] in place of compared and assigned constants, and [`slots`] in place
 //! of its tables. So the rules see no value, row or statistic that a later statement could differ
 //! in.
 //!
@@ -88,7 +88,8 @@ impl PlanCache {
         settings: &Arc<ConfigOptions>,
     ) -> Option<LogicalPlan> {
         let Inspection { literal_types, is_plain, .. } = Inspection::of(bound)?;
-        let (mut parameters, mut tables) = (Parameters::default(), Tables::default());
+        let mut parameters = Parameters::new(state);
+        let mut tables = Tables::default();
         let lift = |node| tables.take(node)?.transform_data(|it| parameters.take(it, is_plain));
         let template = bound.clone().transform_up(lift).data().ok()?;
         let key = Key {

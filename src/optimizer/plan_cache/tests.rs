@@ -46,6 +46,9 @@ fn plans_that_differ_only_in_their_parameters_share_an_entry() {
         ("n = 1", "n = 2", true),
         ("s = 'a' AND n < 5", "s = 'b' AND n < 7", true),
         ("n BETWEEN 1 AND 2", "n BETWEEN 3 AND 9", true),
+        ("n = CAST('1' AS BIGINT)", "n = arrow_cast(2, 'Int16')", false),
+        ("n = CAST('1' AS BIGINT)", "n = CAST('2' AS BIGINT)", true),
+        ("n = arrow_cast(1, 'Int16')", "n = arrow_cast(2, 'Int16')", true),
         ("n = 1", "n < 1", false),
         ("n = 1", "n = NULL", false),
         ("n = 1", "n = 5000000000", false),
@@ -56,6 +59,19 @@ fn plans_that_differ_only_in_their_parameters_share_an_entry() {
         assert_eq!(tester.is_new(&format!("SELECT s FROM t WHERE {first}")), Some(true));
         let is_new = tester.is_new(&format!("SELECT s FROM t WHERE {second}"));
         assert_eq!(is_new, Some(!is_shared), "{first}, {second}");
+    }
+}
+
+#[test]
+fn a_computed_column_has_parameters_if_it_has_a_name() {
+    for (first, second, is_shared) in [
+        ("CAST('1.5' AS DOUBLE) AS y", "CAST('2.5' AS DOUBLE) AS y", true),
+        ("x + 1.5 AS y", "x + 2.5 AS y", true),
+        ("x + 1.5", "x + 2.5", false),
+    ] {
+        let tester = Tester::new();
+        assert_eq!(tester.is_new(&format!("SELECT {first} FROM t")), Some(true));
+        assert_eq!(tester.is_new(&format!("SELECT {second} FROM t")), Some(!is_shared), "{first}");
     }
 }
 
