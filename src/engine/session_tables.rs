@@ -130,7 +130,6 @@ impl Session {
     }
 
     /// Whether a name without quotes, such as `s.t`, refers to a table or a view.
-    #[doc(hidden)]
     pub fn has_relation(&self, name: &str) -> bool {
         let _ = self.catalog.refresh_catalog();
         self.catalog.find_relation(name).is_some()

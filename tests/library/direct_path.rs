@@ -33,11 +33,14 @@ fn run_here(session: &Session, sql: &str) -> Answer {
 #[test]
 fn each_kind_of_small_statement_ends_at_its_first_poll() {
     let session = open(Engine::builder());
-    session.query("PREPARE p AS SELECT name FROM t WHERE id = $1").expect("prepared");
+    let definitions = "PREPARE p AS SELECT name FROM t WHERE id = $1;
+        CREATE VIEW v AS SELECT id, upper(name) AS name FROM t; CREATE VIEW w AS FROM v WHERE id < 9";
+    session.query(definitions).expect("definitions");
     for (sql, expected) in [
         ("SELECT 1 + 1, upper('a')", "2 A"),
         (LOOKUP, "user-77"),
         ("EXECUTE p(5)", "user-5"),
+        ("SELECT name FROM w WHERE id > 7", "USER-8"),
         ("INSERT INTO k VALUES (1, 10), (2, 20)", "2"),
         ("UPDATE k SET n = n + 1 WHERE id = 2 RETURNING n", "21"),
         ("DELETE FROM t WHERE id = 77", "1"),
@@ -45,6 +48,17 @@ fn each_kind_of_small_statement_ends_at_its_first_poll() {
     ] {
         assert_eq!(rows(&run_here(&session, sql)).concat().join(" "), expected, "{sql}");
     }
+}
+
+#[test]
+fn a_small_table_of_a_catalog_in_memory_is_read_here_from_the_third_time_on() -> Result<()> {
+    let session = Engine::open()?.session();
+    session.open_memory_catalog()?;
+    session.query("CREATE TABLE t AS SELECT i AS id, 'user-' || i AS name FROM range(100) r(i)")?;
+    session.query(LOOKUP)?;
+    session.query(LOOKUP)?;
+    assert_eq!(rows(&run_here(&session, LOOKUP)).concat(), ["user-77"]);
+    Ok(())
 }
 
 /// The bounds are a fifth above the counts, so that a regression fails without a clock.

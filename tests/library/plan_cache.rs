@@ -1,5 +1,6 @@
 //! A statement that ran before sees every change since, as if no plan were kept.
 
+use swath::datafusion::common::ScalarValue;
 use swath::{Engine, Param, Params, Session};
 
 use crate::slt::rows;
@@ -88,10 +89,23 @@ fn a_replaced_function_and_the_clock_are_not_kept() -> swath::Result<()> {
 #[test]
 fn a_value_of_any_kind_gives_the_same_outcome_with_and_without_the_cache() {
     let integers = [1, 2, -1, 128, 3_000_000_000, i64::MIN].map(Param::Integer);
-    let texts = ["1", "b", "", "2024-01-01 20:00:00"].map(|it| Param::Text(it.to_string()));
+    let texts = ["1", "1.5", "b", "", "now", "2024-01-01", "2024-01-01 20:00:00"];
+    let texts = texts.map(|it| Param::Text(it.to_string()));
+    let numbers = ["1.0", "2.555", "99999999.5"].map(|it| Param::Number(it.to_string()));
+    let typed = [
+        ScalarValue::Int8(Some(2)),
+        ScalarValue::Float64(Some(-0.0)),
+        ScalarValue::Float64(Some(f64::NAN)),
+        ScalarValue::Date32(Some(19_723)),
+        ScalarValue::TimestampNanosecond(Some(1_704_139_200_000_000_001), None),
+    ];
+    let typed = typed.map(Param::Value);
     let others = [Param::Null, 1.0.into(), 1.5.into(), f64::NAN.into(), true.into()];
-    let values = [&integers[..], &texts, &others].concat();
+    let values = [&integers[..], &texts, &numbers, &typed, &others].concat();
     let sessions = sessions();
+    let table = "CREATE TABLE n (i INT, x DOUBLE, d DECIMAL(9, 2), day DATE);
+        INSERT INTO n VALUES (1, 1.5, 1.5, '2024-01-01'), (NULL, 0, NULL, NULL)";
+    sessions.iter().for_each(|session| drop(session.query(table).expect("a table")));
     for sql in [
         "SELECT v FROM t WHERE id = $1",
         "SELECT v FROM t WHERE id BETWEEN $1 AND 2 OR id IS NOT DISTINCT FROM $1",
@@ -101,11 +115,60 @@ fn a_value_of_any_kind_gives_the_same_outcome_with_and_without_the_cache() {
         "SELECT a.v, count(b.id) FROM t a LEFT JOIN t b USING (id) WHERE b.id <> $1 GROUP BY 1 ORDER BY 1",
         "UPDATE t SET v = $1 WHERE id = 1 RETURNING v",
         "UPDATE t SET id = $1 WHERE v = 'b' RETURNING id",
+        "SELECT i FROM n WHERE day >= $1",
+        "SELECT i FROM n WHERE d = $1 OR d < $1::DECIMAL(9, 2)",
+        "SELECT i + $1 AS i, x * $1 AS x, d - $1 AS d FROM n",
+        "SELECT day + $1 AS day FROM n",
+        "UPDATE n SET x = $1, d = $1 WHERE i IS NULL RETURNING x, d",
+        "UPDATE n SET i = i + $1, d = d + $1 RETURNING i, d",
+        "UPDATE n SET day = $1 WHERE i IS NULL RETURNING day",
     ] {
         for value in &values {
             let params = swath::positional_params![value.clone()];
             let [cached, fresh] = sessions.each_ref().map(|it| outcome(it, sql, &params));
             assert_eq!(cached, fresh, "{sql} with {value:?}");
         }
+    }
+}
+
+#[test]
+fn each_kind_of_change_reaches_the_decoded_rows_of_a_catalog_table() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let lookup = "SELECT * FROM t WHERE id = 1";
+    for is_in_memory in [true, false] {
+        let [cached, fresh] = ["on", "off"].map(|switch| {
+            let mut builder = Engine::builder();
+            if !is_in_memory {
+                builder = builder.catalog(directory.path().join(switch));
+            }
+            let session = builder.build().expect("an engine").session();
+            if is_in_memory {
+                session.open_memory_catalog().expect("a catalog");
+            }
+            session.query(&format!("SET swath.column_cache = {switch}; {TABLE}")).expect("a table");
+            let other = session.sibling();
+            let mut outcomes = Vec::new();
+            for (changer, change) in [
+                (&session, "SELECT 1"),
+                (&session, "INSERT INTO t VALUES (1, 'c', NULL)"),
+                (&other, "UPDATE t SET v = v || '!'"),
+                (&session, "SET TimeZone = 'Asia/Tokyo'"),
+                (&other, "ALTER TABLE t RENAME v TO w"),
+                (&session, "BEGIN; DELETE FROM t WHERE at IS NULL"),
+                (&session, "ROLLBACK"),
+                (&session, "CREATE TEMP TABLE t AS SELECT 1 AS id"),
+                (&session, "DROP TABLE t"),
+                (&other, "DROP TABLE t"),
+            ] {
+                changer.query(change).expect(change);
+                let [first, later @ ..] =
+                    [(); 3].map(|()| outcome(&session, lookup, &Params::new()));
+                assert!(later.iter().all(|it| *it == first), "{change}: {first} {later:?}");
+                assert_ne!(outcomes.last(), Some(&first), "{change}");
+                outcomes.push(first);
+            }
+            outcomes
+        });
+        assert_eq!(cached, fresh);
     }
 }

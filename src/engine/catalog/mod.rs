@@ -2,6 +2,7 @@
 
 mod committed_view;
 pub(super) mod ddl;
+pub(super) mod decoded_tables;
 pub(super) mod definitions;
 mod directory_entries;
 pub(super) mod directory_tables;

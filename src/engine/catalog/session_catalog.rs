@@ -16,6 +16,7 @@ use swath_functions::renamed;
 use swath_sql::ast::{Expr as SqlExpr, ObjectName, Query, build};
 use swath_sql::locations::relative::BaseDirectory;
 use swath_sql::macros::{Macro, Macros, variable_value};
+use swath_sql::parser::with_stack_for;
 use swath_sql::statement::Statement as SqlStatement;
 use swath_sql::statement::prepare::{Prepared, PreparedAction};
 use swath_sql::statement::table_names::location_name;
@@ -92,6 +93,8 @@ pub(crate) struct View {
     pub(crate) directory: Option<String>,
     /// What a statement that reads it must be told.
     pub(crate) note: Option<String>,
+    /// A bound of the size of its query. `usize::MAX` if none is known.
+    pub(crate) token_count: usize,
 }
 
 impl View {
@@ -108,6 +111,7 @@ impl View {
             macros,
             directory: None,
             note: None,
+            token_count: usize::MAX,
         }
     }
 
@@ -181,6 +185,16 @@ impl SessionCatalog {
 
     pub(crate) fn temporary_view(&self, key: &str) -> Option<View> {
         self.views.lock().get(key).cloned()
+    }
+
+    /// A temporary view that is no more than a query of at most this many tokens.
+    pub(crate) fn find_short_view(&self, key: &str, token_count_max: usize) -> Option<View> {
+        let views = self.views.lock();
+        let view = views.get(key)?;
+        let is_plain =
+            !view.is_materialized && view.search_path.is_empty() && view.macros.is_empty();
+        (is_plain && view.token_count <= token_count_max)
+            .then(|| with_stack_for(view.token_count, || view.clone()))
     }
 
     pub(crate) fn has_temporary_view(&self, key: &str) -> bool {

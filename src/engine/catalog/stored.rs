@@ -27,6 +27,7 @@ use swath_sql::statement::Statement as SqlStatement;
 use swath_storage::catalog::{self as disk, Change, Files, Kind};
 use swath_storage::sandbox::Sandbox;
 
+use super::decoded_tables::DecodedTables;
 use super::definitions::{Definitions, Object};
 use super::names::relation_key;
 use super::pending::Pending;
@@ -46,6 +47,7 @@ pub(crate) struct Catalog {
     pub(crate) store: Arc<Store>,
     latest: Mutex<Arc<Definitions>>,
     layouts: Arc<LayoutCache>,
+    pub(crate) decoded: Arc<DecodedTables>,
     pub(crate) shared: Arc<SharedRegistry>,
     pub(super) pending: Option<Pending>,
 }
@@ -70,6 +72,7 @@ impl Catalog {
             store: Arc::new(store),
             latest: Mutex::default(),
             layouts: Arc::default(),
+            decoded: Arc::default(),
             shared: Arc::default(),
             pending: None,
         })
@@ -83,6 +86,7 @@ impl Catalog {
             store: Arc::clone(&self.store),
             latest: Mutex::new(Arc::clone(&base)),
             layouts: Arc::clone(&self.layouts),
+            decoded: Arc::clone(&self.decoded),
             shared: Arc::clone(&self.shared),
             pending: Some(Pending::new(Arc::clone(self), base, lease)),
         }))
@@ -252,6 +256,14 @@ impl SessionCatalog {
     /// Whether a name refers to an object of the catalog.
     pub(crate) fn is_stored(&self, name: &TableReference) -> bool {
         self.stored_kind(&relation_key(name)).is_some()
+    }
+
+    /// Whether this key names a table of the catalog whose decoded rows are kept.
+    pub(crate) fn has_decoded_table(&self, key: &str) -> bool {
+        let Some(snapshot) = self.snapshot() else { return false };
+        let object = snapshot.definitions.relations.get(key).map(|entry| &entry.object);
+        matches!(object, Some(Ok(Object::Table(it))) if snapshot.catalog.decoded.has_rows(&it.files))
+            && !self.has_session_relation(key)
     }
 
     /// The table of the catalog that a name refers to.

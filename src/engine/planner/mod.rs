@@ -42,6 +42,7 @@ pub(super) mod resolve;
 pub(super) mod scope;
 mod session_functions;
 pub(crate) mod single_task;
+mod small_stored_tables;
 pub(super) mod statement;
 mod unseen_columns;
 pub(super) mod value_uses;

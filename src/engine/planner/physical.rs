@@ -225,7 +225,7 @@ impl Planner<'_> {
     }
 
     /// Plain plans, a cluster and the cache of a materialized view need the inputs as they are.
-    fn may_rewrite_inputs(&self) -> bool {
+    pub(super) fn may_rewrite_inputs(&self) -> bool {
         !self.executor.remote.is_set()
             && !self.executor.runtime.engine().options.plain_plans
             && self.views.aggregate_cache().is_none()

@@ -21,6 +21,7 @@ use swath_sql::{complexity_limits, error_span, unsupported};
 use super::materialized_view::Refresh;
 use super::scope::{Scope, apply_scope};
 use crate::catalog::session_catalog::SessionCatalog;
+use crate::runtime::recent_texts::ParsedText;
 use crate::runtime::session_runtime::SessionRuntime;
 use crate::runtime::update_check::UpdateCheck;
 
@@ -131,6 +132,23 @@ impl Statement {
 
     /// Parses a text within the planning limit of a session.
     pub(crate) fn parse_all(sql: &str, runtime: &SessionRuntime) -> Result<Vec<Statement>> {
+        if let Some(ParsedText { text, parsed, token_count }) = runtime.recent_texts.find(sql) {
+            return Ok(vec![Statement {
+                index: Some(0),
+                token_count,
+                ..Statement::new(parsed, text)
+            }]);
+        }
+        let statements = Self::parse_anew(sql, runtime)?;
+        if let [only] = &statements[..]
+            && only.has_parameter_marks
+        {
+            runtime.recent_texts.offer(&only.text, &only.parsed, only.token_count);
+        }
+        Ok(statements)
+    }
+
+    fn parse_anew(sql: &str, runtime: &SessionRuntime) -> Result<Vec<Statement>> {
         let started = std::time::Instant::now();
         complexity_limits::check_len(sql, runtime.settings().planning_limit)?;
         let (statements, token_counts): (Vec<_>, Vec<_>) =

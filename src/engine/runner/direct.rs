@@ -1,6 +1,7 @@
 //! Decides which statements start on the [direct path](crate::runtime::direct), by their syntax and
 //! the sizes of their tables. Their plans decide whether they also end there.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use datafusion::catalog::SchemaProvider;
@@ -12,7 +13,8 @@ use swath_sql::ast::inspect::refers_only_to;
 use swath_sql::parser::with_stack_for;
 use swath_sql::statement::Statement as SqlStatement;
 
-use super::Runner;
+use super::{Runner, SessionParts};
+use crate::catalog::session_catalog::SessionCatalog;
 use crate::planner::statement::{Mode, Statement};
 
 /// A longer statement may take long to plan.
@@ -25,7 +27,7 @@ const TIMEOUT_MIN: Duration = Duration::from_secs(1);
 impl Runner {
     /// The number of tokens of a statement that starts on the direct path, and otherwise `None`.
     pub(super) fn measure_if_direct(&self, statement: &Statement) -> Option<usize> {
-        let (catalog, runtime) = (&self.session.catalog, &self.session.runtime);
+        let SessionParts { catalog, runtime, .. } = &self.session;
         let settings = runtime.settings();
         let may_start = self.depth == 0
             && settings.small_plan_bytes > 0
@@ -35,40 +37,67 @@ impl Runner {
             && runtime.engine().options.timeout.is_none_or(|timeout| timeout >= TIMEOUT_MIN)
             && !runtime.remote().is_set()
             && catalog.catalog_directory().is_none();
-        if !may_start || !self.names_only_small_things(&statement.parsed, statement.token_count) {
+        let gate = Gate { catalog, token_count: Cell::new(0) };
+        if !may_start || !gate.admits(&statement.parsed, statement.token_count) {
             return None;
         }
-        if !matches!(statement.parsed, SqlStatement::Prepared(_)) {
-            return Some(statement.token_count);
+        if matches!(statement.parsed, SqlStatement::Prepared(_)) {
+            let prepared = catalog.find_executed(&statement.parsed)?;
+            if !gate.admits(&prepared.statement, prepared.token_count) {
+                return None;
+            }
         }
-        let prepared = catalog.find_executed(&statement.parsed)?;
-        let token_count = statement.token_count + prepared.token_count;
-        self.names_only_small_things(&prepared.statement, token_count).then_some(token_count)
+        Some(gate.token_count.get())
+    }
+}
+
+struct Gate<'a> {
+    catalog: &'a SessionCatalog,
+    /// The tokens of the statement, and of the definitions that it has named so far.
+    token_count: Cell<usize>,
+}
+
+impl Gate<'_> {
+    fn admits(&self, statement: &SqlStatement, token_count: usize) -> bool {
+        let is_small_kind = match statement {
+            SqlStatement::Query(_) | SqlStatement::Prepared(_) => true,
+            SqlStatement::Change(change) => {
+                self.is_small_table(&self.catalog.resolve_key(&change.table))
+            }
+            _ => false,
+        };
+        is_small_kind && self.names_only_small_things(statement, token_count)
     }
 
     fn names_only_small_things(&self, statement: &SqlStatement, token_count: usize) -> bool {
-        let is_small_kind = || match statement {
-            SqlStatement::Query(_) | SqlStatement::Prepared(_) => true,
-            SqlStatement::Change(change) => self.is_small_table(&change.table),
-            _ => false,
-        };
         let is_small_function = |name: &str| {
             is_linear(name)
-                && !self.session.catalog.has_macro(name)
-                && self.session.catalog.find_renamed(name).is_none()
+                && !self.catalog.has_macro(name)
+                && self.catalog.find_renamed(name).is_none()
         };
-        token_count <= TOKENS_MAX
-            && is_small_kind()
+        self.token_count.update(|count| count.saturating_add(token_count));
+        self.token_count.get() <= TOKENS_MAX
             && with_stack_for(token_count, || {
-                refers_only_to(statement, &|name| self.is_small_table(name), &is_small_function)
+                refers_only_to(statement, &|name| self.is_small_relation(name), &is_small_function)
             })
     }
 
-    fn is_small_table(&self, name: &ObjectName) -> bool {
-        let catalog = &self.session.catalog;
-        let key = catalog.resolve_key(name);
-        let found = catalog.find_session_table(&key).filter(|_| !catalog.has_temporary_view(&key));
-        let Some((schema, name)) = found else { return false };
+    fn is_small_relation(&self, name: &ObjectName) -> bool {
+        let key = self.catalog.resolve_key(name);
+        // The names in a view do not depend on the search path of its reader.
+        match self.catalog.find_short_view(&key, TOKENS_MAX) {
+            Some(view) if self.catalog.search_path().is_empty() => {
+                self.names_only_small_things(&view.query.into(), view.token_count)
+            }
+            _ => self.is_small_table(&key) || self.catalog.has_decoded_table(&key),
+        }
+    }
+
+    fn is_small_table(&self, key: &str) -> bool {
+        if self.catalog.has_temporary_view(key) {
+            return false;
+        }
+        let Some((schema, name)) = self.catalog.find_session_table(key) else { return false };
         let table = schema.session_tables.table(&name).now_or_never();
         table
             .and_then(|table| count_rows(table.ok()??.as_ref()))

@@ -149,12 +149,13 @@ impl Runner {
     /// on the engine's threads.
     async fn run(&self, attempts: Attempts, cancellation: Cancellation) -> Result<AnswerStream> {
         let statement = &attempts.statement;
-        let (text, index) = (Arc::clone(&statement.text), statement.index);
+        let text = Arc::clone(&statement.text);
+        let index = statement.index;
         let origin = self.describe_origin(&statement.parsed);
         let SessionParts { catalog, runtime, .. } = &self.session;
         let role = self.find_role(statement);
         let is_to_file = cancellation.handle.output_file().is_some();
-        let direct_token_count = self.measure_if_direct(statement).filter(|_| !is_to_file);
+        let direct_token_count = if is_to_file { None } else { self.measure_if_direct(statement) };
         let timer = PlanningTimer::after_parsing(
             statement.parsed_in,
             runtime.settings().planning_limit,
@@ -172,7 +173,8 @@ impl Runner {
         let written = matches!(role, Role::Write | Role::Import).then(|| Arc::downgrade(catalog));
         let end_turn = move |started: Result<AnswerStream>| {
             // Within the turn, so that a COMMIT that waits for it sees the failure.
-            if let Some(catalog) = written.filter(|_| started.is_err()).and_then(|it| it.upgrade())
+            if started.is_err()
+                && let Some(catalog) = written.and_then(|it| it.upgrade())
             {
                 catalog.record_failed_write();
             }

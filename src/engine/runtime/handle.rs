@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
@@ -29,6 +29,8 @@ pub struct Handle(Arc<HandleState>);
 
 struct HandleState {
     stop: watch::Sender<bool>,
+    /// The value of `stop` without its lock, for a caller that asks for each row.
+    is_cancelled: AtomicBool,
     running: Mutex<Option<Running>>,
     /// The `refused_bytes` of each account, which close when its last task has ended.
     accounts: Mutex<Vec<watch::Receiver<Option<usize>>>>,
@@ -113,7 +115,9 @@ impl EndedPlans {
         tokio::time::sleep(RELEASE_DELAY).await;
         let waiting = std::mem::take(&mut *self.0.lock());
         for EndedPlan { handle, plan, pool } in waiting {
-            if let Some(handle) = handle.upgrade().filter(|_| plan.strong_count() > 0) {
+            if plan.strong_count() > 0
+                && let Some(handle) = handle.upgrade()
+            {
                 drop(pool.spawn_blocking(move || release_plan(&handle, &plan)));
             }
         }
@@ -134,6 +138,7 @@ fn release_plan(handle: &HandleState, ended: &Weak<dyn ExecutionPlan>) {
 impl Default for Handle {
     fn default() -> Self {
         Handle(Arc::new(HandleState {
+            is_cancelled: AtomicBool::new(false),
             stop: watch::Sender::new(false),
             running: Mutex::default(),
             accounts: Mutex::default(),
@@ -154,6 +159,7 @@ impl Handle {
     /// Cancels the statement. Its stream ends with an error, and it has changed nothing. A write
     /// that is already being committed completes normally.
     pub fn cancel(&self) {
+        self.0.is_cancelled.store(true, Ordering::Relaxed);
         self.0.stop.send_replace(true);
     }
 
@@ -181,7 +187,7 @@ impl Handle {
 
     /// Whether [`Handle::cancel`] has been called.
     pub fn is_cancelled(&self) -> bool {
-        *self.0.stop.borrow()
+        self.0.is_cancelled.load(Ordering::Relaxed)
     }
 
     /// Whether a task of the statement still exists. One that ignores its cancellation can outlive

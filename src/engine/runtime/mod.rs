@@ -18,6 +18,7 @@ pub(super) mod planning_timeout;
 #[cfg(feature = "databases")]
 pub(super) mod postgres;
 pub(super) mod read_set;
+pub(super) mod recent_texts;
 pub(super) mod remote;
 #[cfg(feature = "cluster")]
 pub(super) mod remote_writes;

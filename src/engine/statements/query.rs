@@ -41,7 +41,7 @@ pub(super) async fn plan_query(
     let action = planner
         .plan_with(statement, request, async |planner, bound| {
             let (plan, types) = planner.logical_with_types(&bound.statement).await?;
-            let query = match plan {
+            let mut query = match plan {
                 LogicalPlan::DescribeTable(describe) => {
                     let schema = &describe.schema;
                     return Ok(Action::Return(match duckdb_form {
@@ -54,6 +54,9 @@ pub(super) async fn plan_query(
                 command if !is_query(&command) => return Ok(Action::Execute(Box::new(command))),
                 query => tie_break::break_ties(query, planner.ties)?,
             };
+            if planner.shows_result {
+                query = Box::pin(planner.use_decoded_tables(query)).await?;
+            }
             let physical = planner.runnable(&query, false).await?;
             let mut planned = Planned::from_plan(physical, bound.headers.clone());
             // Checked here too, because the expected schema may be that of all files.

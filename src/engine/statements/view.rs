@@ -91,6 +91,7 @@ pub(super) async fn create_view(
     }
     if !is_stored && !keeps_existing {
         let source = Some(source);
+        view.token_count = request.statement.token_count;
         catalog.add_view(name, View { is_temporary, is_external, source, macros, ..view });
     }
     Ok(Planned::done())

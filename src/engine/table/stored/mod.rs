@@ -16,7 +16,7 @@ use datafusion::common::TableReference;
 use futures::{StreamExt, TryStreamExt, stream};
 use swath_common::error::Result;
 use swath_common::time_zone::schema_in_time_zone;
-use swath_output::{FileOptions, OutputFormat};
+use swath_output::{Compression, FileOptions, OutputFormat};
 use swath_sql::binder::definition::{Definition, TableKind};
 use swath_sql::statement::change::Verb;
 use swath_sql::statement::create::IfExists;
@@ -223,7 +223,7 @@ async fn write_data_file(
     let failed = |error: std::io::Error| persistent.store.cannot_write(&error);
     let mut rows = rows.try_filter(|batch| std::future::ready(batch.num_rows() > 0));
     let Some(first) = rows.try_next().await? else { return Ok(None) };
-    let options = data_file_options(executor);
+    let options = data_file_options(executor, persistent);
     let (staged, file) = persistent.store.stage(table, &executor.runtime)?;
     let mut writer = OutputFormat::Parquet
         .file_writer(Box::new(file.clone()), schema, &options)
@@ -258,8 +258,11 @@ fn kept_file_count(catalog: &Catalog, files: &[String]) -> usize {
     }
 }
 
-fn data_file_options(executor: &Executor) -> FileOptions {
+fn data_file_options(executor: &Executor, catalog: &Catalog) -> FileOptions {
+    // In memory, the default codec would take a third of the time of a small change.
+    let is_in_memory = catalog.store.as_directory().is_none();
     FileOptions {
+        compression: is_in_memory.then_some(Compression::Snappy),
         row_group_len_bytes: Some(executor.runtime.row_group_len_max_bytes()),
         has_exact_intervals: true,
         thread_count: executor.runtime.thread_count(),

@@ -94,7 +94,7 @@ impl StoredWriter {
                 Some(appender) => appender,
                 None => {
                     let file = self.stage_file()?;
-                    let options = data_file_options(&self.executor);
+                    let options = data_file_options(&self.executor, &catalog);
                     OutputFormat::Parquet
                         .file_writer(Box::new(file), &schema, &options)
                         .map_err(failed)?
