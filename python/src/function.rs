@@ -59,7 +59,8 @@ pub(crate) fn call_by_row<'py>(
     takes_nulls: bool,
     handles: Vec<Bound<'py, Handle>>,
 ) -> PyResult<Option<Vec<Bound<'py, PyAny>>>> {
-    let (py, mut results) = (function.py(), Vec::with_capacity(row_count));
+    let py = function.py();
+    let mut results = Vec::with_capacity(row_count);
     for row in 0..row_count {
         if handles.iter().all(|handle| handle.get().0.is_cancelled()) {
             return Ok(None);

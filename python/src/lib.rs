@@ -11,6 +11,7 @@ mod params;
 mod process;
 mod pruning;
 mod session;
+mod stream;
 mod table;
 mod temporal;
 mod values;
@@ -27,8 +28,8 @@ fn _swath(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<session::Registration>()?;
     module.add_class::<session::Session>()?;
     module.add_class::<session::Statement>()?;
-    module.add_class::<session::Stream>()?;
     module.add_class::<session::UpdateCheck>()?;
+    module.add_class::<stream::Stream>()?;
     module.add_class::<table::Table>()?;
     module.add_function(wrap_pyfunction!(error::mask_secrets, module)?)?;
     module.add_function(wrap_pyfunction!(function::call_by_row, module)?)?;

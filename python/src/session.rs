@@ -1,4 +1,4 @@
-//! Sessions, statements and result streams.
+//! Sessions and statements.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -10,13 +10,14 @@ use pyo3::types::PyDict;
 use swath::arrow::array::ArrayRef;
 use swath::binding::{self, TransactionStep};
 use swath::datafusion::catalog::TableProvider;
-use swath::{AnswerKind, AnswerStream, Effect, Engine, EngineBuilder, TransactionStatus};
+use swath::{Effect, Engine, EngineBuilder, TransactionStatus};
 
 use crate::error::{call_python, exception};
 use crate::frame::Frame;
 use crate::function::call_function;
 use crate::params::to_params;
 use crate::process::ProcessLocal;
+use crate::stream::{self, Beginning};
 use crate::table::Table;
 use crate::wait::wait;
 
@@ -132,7 +133,7 @@ impl Session {
         Ok(statements.into_iter().map(Statement).collect())
     }
 
-    /// Runs a statement until its first batch is ready.
+    /// Runs a statement until it has given `min_rows` rows, or has ended.
     fn start(
         &self,
         statement: &Bound<'_, Statement>,
@@ -140,13 +141,24 @@ impl Session {
         handle: &Bound<'_, Handle>,
         on_tick: &Bound<'_, PyAny>,
         stays_on_thread: bool,
-    ) -> PyResult<Stream> {
+        min_rows: usize,
+    ) -> PyResult<Beginning> {
         let values = to_params(params)?;
         let handle = &handle.get().0;
         let thread = stays_on_thread.then(|| std::thread::current().id());
-        let work =
+        let started =
             self.0.get()?.start_on(thread, statement.get().0.clone(), values, handle.clone());
-        wait(work, handle, on_tick).map(|stream| Stream(ProcessLocal::new(stream)))
+        wait(async { stream::begin(started.await?, min_rows).await }, handle, on_tick)
+    }
+
+    /// The names that a statement reads, and that no table or view has.
+    fn undefined_names(&self, statement: &Bound<'_, Statement>) -> PyResult<Vec<String>> {
+        let session = self.0.get()?;
+        let mut names = statement.get().0.table_names();
+        if !names.is_empty() {
+            statement.py().detach(|| names.retain(|name| !session.has_relation(name)));
+        }
+        Ok(names)
     }
 
     fn table_names(&self, py: Python<'_>) -> PyResult<Vec<String>> {
@@ -354,77 +366,3 @@ impl Handle {
         py.detach(|| self.0.progress().map(|progress| progress.to_string()))
     }
 }
-
-/// The batches of a running statement. Dropping it cancels the statement.
-#[pyclass(module = "swath._swath")]
-pub(crate) struct Stream(ProcessLocal<AnswerStream>);
-
-#[pymethods]
-impl Stream {
-    /// The columns, as a table without rows.
-    fn header(&self) -> PyResult<Table> {
-        Ok(Table { schema: Arc::clone(self.0.get()?.schema()), batches: Vec::new() })
-    }
-
-    /// The encoded logical type of each column. Trailing columns that have none may be missing.
-    fn logical_types(&self) -> PyResult<Vec<Option<String>>> {
-        Ok(self.0.get()?.logical_types())
-    }
-
-    fn kind(&self) -> PyResult<&'static str> {
-        Ok(match self.0.get()?.kind() {
-            AnswerKind::Rows => "rows",
-            AnswerKind::Text => "text",
-            AnswerKind::Done => "done",
-        })
-    }
-
-    /// Reads batches until they have `min_rows` rows. A shorter table is the last one.
-    ///
-    /// Returns `None` if the query has restarted, so that all earlier rows must be discarded.
-    fn read(
-        &mut self,
-        min_rows: usize,
-        may_restart: bool,
-        on_tick: &Bound<'_, PyAny>,
-    ) -> PyResult<Option<Table>> {
-        let stream = self.0.get_mut()?;
-        let handle = stream.handle();
-        let work = async move {
-            let (mut batches, mut row_count) = (Vec::new(), 0);
-            while row_count < min_rows {
-                match stream.next_batch().await {
-                    Ok(Some(batch)) => {
-                        row_count += batch.num_rows();
-                        batches.push(batch);
-                    }
-                    Ok(None) => break,
-                    Err(error) if may_restart => {
-                        *stream = stream.restart().after_async(error).await?;
-                        return Ok(None);
-                    }
-                    Err(error) => return Err(error),
-                }
-            }
-            Ok(Some(Table { schema: Arc::clone(stream.schema()), batches }))
-        };
-        wait(work, &handle, on_tick)
-    }
-
-    /// The kind and message of each note so far.
-    fn notes(&self) -> PyResult<Vec<(&'static str, String)>> {
-        let notes = self.0.get()?.notes().list();
-        Ok(notes.into_iter().map(|note| (note.kind.name(), note.message)).collect())
-    }
-
-    /// What a load has done with each file, as the fields of `swath.LoadedFile`.
-    fn loaded_files(&self) -> PyResult<Vec<LoadedFileFields>> {
-        let files = self.0.get()?.notes().loaded_files().into_iter();
-        Ok(files
-            .map(|it| (it.file, it.state.name(), it.time, it.rows, it.rejected_rows, it.reason))
-            .collect())
-    }
-}
-
-type LoadedFileFields =
-    (String, &'static str, Option<std::time::SystemTime>, Option<u64>, Option<u64>, Option<String>);

@@ -84,28 +84,19 @@ impl Table {
     /// Builds a table from lists of encoded values, by column name.
     #[staticmethod]
     fn from_lists(columns: &Bound<'_, PyDict>) -> PyResult<Self> {
-        let mut arrays = Vec::new();
-        for (name, values) in columns.iter() {
-            arrays.push((name.extract::<String>()?, to_array(values.cast::<PyList>()?)?, true));
-        }
-        let batch = RecordBatch::try_from_iter_with_nullable(arrays).map_err(data_error)?;
-        Ok(Table { schema: batch.schema(), batches: vec![batch] })
+        let arrays = columns.values().into_iter().map(|values| to_array(values.cast()?));
+        Table::from_arrays(columns, arrays.collect::<PyResult<_>>()?)
     }
 
     /// The same for values that need no encoding, or `None` if a column has others.
     #[staticmethod]
     fn from_plain_lists(columns: &Bound<'_, PyDict>) -> PyResult<Option<Self>> {
-        let mut arrays = Vec::new();
-        for (name, values) in columns.iter() {
-            let Some(array) = to_plain_array(values.cast::<PyList>()?) else { return Ok(None) };
-            arrays.push((name.extract::<String>()?, array, true));
-        }
-        let batch = RecordBatch::try_from_iter_with_nullable(arrays).map_err(data_error)?;
-        Ok(Some(Table { schema: batch.schema(), batches: vec![batch] }))
+        let arrays = columns.values().into_iter().map(|values| to_plain_array(values.cast().ok()?));
+        arrays.collect::<Option<_>>().map(|arrays| Table::from_arrays(columns, arrays)).transpose()
     }
 
     fn __len__(&self) -> usize {
-        self.batches.iter().map(RecordBatch::num_rows).sum()
+        self.row_count()
     }
 
     /// The name and the Arrow type of each column.
@@ -231,6 +222,18 @@ impl Table {
 }
 
 impl Table {
+    /// The keys of `columns` name the arrays.
+    fn from_arrays(columns: &Bound<'_, PyDict>, arrays: Vec<ArrayRef>) -> PyResult<Self> {
+        let names: Vec<String> = columns.keys().extract()?;
+        let named = names.into_iter().zip(arrays).map(|(name, array)| (name, array, true));
+        let batch = RecordBatch::try_from_iter_with_nullable(named).map_err(data_error)?;
+        Ok(Table { schema: batch.schema(), batches: vec![batch] })
+    }
+
+    pub(crate) fn row_count(&self) -> usize {
+        self.batches.iter().map(RecordBatch::num_rows).sum()
+    }
+
     pub(crate) fn from_object(object: &Bound<'_, PyAny>) -> PyResult<Self> {
         let table = object.cast::<Table>()?.get();
         Ok(Table { schema: Arc::clone(&table.schema), batches: table.batches.clone() })

@@ -28,7 +28,8 @@ pub(crate) fn to_values<'py>(
     };
     let decoded = |raw: Values<'py>, kind: &str| decoded_in(raw, kind, None);
     let temporal = |unit: &TimeUnit, convert: &dyn Fn(i128) -> PyResult<Bound<'py, PyAny>>| {
-        let (counts, per_second) = (cast_to(&DataType::Int64)?, units_per_second(unit));
+        let per_second = units_per_second(unit);
+        let counts = cast_to(&DataType::Int64)?;
         let counts = counts.as_primitive::<Int64Type>();
         if *unit == TimeUnit::Nanosecond && counts.iter().flatten().any(|nanos| nanos % 1000 != 0) {
             decode.setattr("is_truncated", true)?;

@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ._errors import DataError, IntegrityError, ProgrammingError
@@ -37,27 +38,37 @@ def run_many(
     width = placeholders.count("?")
     for batch in _split(rows, _VALUES_PER_BATCH // width + 1):
         is_regular = all(isinstance(row, tuple) and len(row) == width for row in batch)
-        table = _to_table(batch) if is_regular and len(batch) >= _TABLE_ROWS_MIN else None
-        step = len(batch) if table else _PLACEHOLDERS_PER_STATEMENT // width + 1 if is_regular else 1
-        for part in (batch[start : start + step] for start in range(0, len(batch), step)):
-            if len(part) == 1:
-                yield run(operation, part[0])
-                continue
-            try:
-                if table:
-                    count = _insert_table(connection, head, table, run)
-                else:
-                    sql = f"{head} VALUES {', '.join([placeholders] * len(part))}"
-                    count = run(sql, [value for row in part for value in row])
-            except (DataError, IntegrityError, ProgrammingError):
-                # A failed write has also failed its transaction.
-                if connection._is_in_transaction():
-                    raise
-            else:
-                yield count
-                continue
-            # The rows before the bad one must stay, and the error must be its own.
-            yield from (run(operation, row) for row in part)
+        if not is_regular or len(batch) == 1:
+            yield from (run(operation, row) for row in batch)
+            continue
+        for part, insert_part in _plan_inserts(connection, head, placeholders, batch, run):
+            count = _try_insert(connection, insert_part)
+            # After a failure, the rows before the bad one must stay, and the error must be its own.
+            yield from (run(operation, row) for row in part) if count is None else [count]
+
+
+def _plan_inserts(
+    connection: Connection, head: str, placeholders: str, batch: list[Any], run: Callable[[str, Params], int]
+) -> Iterator[tuple[list[Any], Callable[[], int]]]:
+    """Parts of a batch, each with a function that inserts it in one statement."""
+    if len(batch) >= _TABLE_ROWS_MIN and (table := _to_table(batch)):
+        yield batch, partial(_insert_table, connection, head, table, run)
+        return
+    step = _PLACEHOLDERS_PER_STATEMENT // len(batch[0]) + 1
+    for start in range(0, len(batch), step):
+        part = batch[start : start + step]
+        sql = f"{head} VALUES {', '.join([placeholders] * len(part))}"
+        yield part, partial(run, sql, [value for row in part for value in row])
+
+
+def _try_insert(connection: Connection, insert: Callable[[], int]) -> int | None:
+    try:
+        return insert()
+    except (DataError, IntegrityError, ProgrammingError):
+        # A failed write has also failed its transaction.
+        if connection._is_in_transaction():
+            raise
+        return None
 
 
 def _split(rows: Iterable[Params], count: int) -> Iterator[list[Any]]:

@@ -307,7 +307,6 @@ class Connection(Exports):
         return str(_values.column(definition, 0)[0]).endswith(_view_marker(name))
 
     def _new_last_cursor(self) -> Cursor:
-        self._open_session()
         cursor = Cursor(self)
         self._last.state = cursor._state
         return cursor
@@ -341,9 +340,7 @@ class Connection(Exports):
     def _run_internal(self, session: Session, sql: str) -> Table:
         """Runs a statement that does not count as a write."""
         with with_sql(sql):
-            execution = self._new_execution({})
-            execution.start(session, session.parse(sql)[0], {})
-            return execution.read(sys.maxsize)
+            return self._new_execution({}).start(session, session.parse(sql)[0], {}, sys.maxsize)
 
     def _run(self, query: str, params: Params | None, inputs: dict[str, Input] | None = None) -> Outcome:
         """Runs a script, and returns the outcome of its last statement."""
@@ -365,9 +362,8 @@ class Connection(Exports):
             _transactions.refuse(statement, f"the connections to `{self._shared_as[0]}`")
         values = script.values
         inputs = inputs or self._find_variables(self._open_session(), statement)
-        execution = self._start(checked or statement, values, inputs)
+        execution, table = self._start(checked or statement, values, inputs)
         self._has_written |= execution.is_write and not self._is_in_transaction()
-        table = execution.read_first(sys.maxsize if execution.is_write else ROWS_READ_AT_ONCE)
         while statement is not script.statements[-1] and not execution.is_finished:
             with contextlib.suppress(Restarted):
                 execution.read(ROWS_READ_AT_ONCE, may_restart=True)
@@ -375,18 +371,20 @@ class Connection(Exports):
         has_count = statement.gives_count() and len(table) == 1
         return execution, table, _values.column(table, 0)[0] if has_count else -1
 
-    def _start(self, statement: Statement, values: dict[str, Any], inputs: dict[str, Input]) -> Execution:
+    def _start(self, statement: Statement, values: dict[str, Any], inputs: dict[str, Input]) -> tuple[Execution, Table]:
+        """Runs a write to its end, and a query until its first rows."""
         execution = self._new_execution(inputs)
-        execution.is_write = self._open_session().effect(statement) == "write"
-        names = statement.table_names() if self._registered else []
-        registered = (self._registered.get(name.lower()) for name in names)
-        execution.frame_categories = frame_categories([*inputs.values(), *(each[1] for each in registered if each)])
-        execution.start(with_inputs(self, inputs), statement, values)
+        session = with_inputs(self, inputs)
+        execution.is_write = session.effect(statement) == "write"
+        if inputs or self._registered:
+            registered = (self._registered.get(name.lower()) for name in statement.table_names())
+            execution.frame_categories = frame_categories([*inputs.values(), *(each[1] for each in registered if each)])
+        table = execution.start(session, statement, values, sys.maxsize if execution.is_write else ROWS_READ_AT_ONCE)
         if self._functions and re.match(r"(RE)?SET [^']*TIME.?ZONE", _words(statement)):
             # The Arrow type of a TIMESTAMPTZ includes the session time zone.
             for name, declaration in list(self._functions.items()):
                 self._declare_function(name, *declaration)
-        return execution
+        return execution, table
 
     def _new_execution(self, inputs: dict[str, Input]) -> Execution:
         _functions.check_not_called_by(self._executions.handles)
@@ -406,14 +404,12 @@ class Connection(Exports):
 
     def _find_variables(self, session: Session, statement: Statement) -> dict[str, Input]:
         """The caller's frames that the statement names and that no table or view hides."""
-        names = statement.table_names() if self._reads_variables else []
+        names = session.undefined_names(statement) if self._reads_variables else []
         if not names:
             return {}
         frame = caller()[0]
         scopes = [frame.f_locals, frame.f_globals]
         found = {name: variable for name in names if (variable := _frames.find_variable(name, scopes))}
-        taken = {name.lower() for name in session.table_names()} if found else set()
-        found = {name: value for name, value in found.items() if name.lower() not in taken}
         if found and re.match(r"CREATE (OR REPLACE )?(TEMP\w* )?(MATERIALIZED )?VIEW ", _words(statement)):
             name, _ = next(iter(found.values()))
             hint = f"call register({name!r}, {name}) first, or copy the rows with CREATE TABLE"

@@ -30,7 +30,9 @@ class CursorState:
     """The result of a cursor. A connection can keep it without a reference cycle."""
 
     def __init__(self) -> None:
+        # Made from `header` when it is first asked for.
         self.description: Description | None = None
+        self.header: Table | None = None
         self.execution: Execution | None = None
         # The rows that were read but not fetched; `rows` holds the first of them as tuples.
         self.pending: Table | None = None
@@ -57,11 +59,15 @@ class Cursor(Exports):
     @property
     def description(self) -> Description | None:
         """The name and SQL type of each column, or None if the statement has no rows."""
-        return self._state.description
+        state = self._state
+        if state.header is not None:
+            self.description = self._native._describe_columns(state.header)
+        return state.description
 
     @description.setter
     def description(self, description: Description | None) -> None:
         self._state.description = description
+        self._state.header = None
 
     def execute(self, operation: str, parameters: Params | None = None) -> Cursor:
         """Runs statements, with a sequence of parameters for `?` or a mapping for `$name`."""
@@ -132,7 +138,7 @@ class Cursor(Exports):
     def _set_first_rows(self, execution: Execution, table: Table) -> None:
         self._state.execution, self._state.pending = execution, table
         if execution.kind != "done":
-            self.description = self._native._describe_columns(table)
+            self._state.header = execution.header
 
     def _count_rows(self, operation: str, parameters: Params) -> int:
         return self.execute(operation, parameters).rowcount

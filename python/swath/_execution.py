@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import os
 import sys
 import threading
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from . import _params
 from ._errors import Error, InterfaceError, Note, OperationalError, ProgrammingError, warn
@@ -19,6 +18,9 @@ from ._loads import LoadedFile
 from ._functions import explain_failure
 from ._progress import Progress
 from ._swath import Handle, Session, Statement, Stream, Table
+
+if TYPE_CHECKING:
+    from ._swath import _Report
 
 _ROWS_CONVERTED_AT_ONCE = 65_536
 # An async task runs each blocking call on any of the threads with these names.
@@ -29,14 +31,18 @@ class Script:
     """The statements of one call, and their parameters."""
 
     def __init__(self, session: Session, sql: str, params: _params.Params | None) -> None:
-        self.statements, self._params = session.parse(sql), params
+        self.statements = session.parse(sql)
+        self._params = params
+        self._values: dict[str, Any] | None = None
         if not self.statements:
             raise ProgrammingError("no statement given")
 
-    @functools.cached_property
+    @property
     def values(self) -> dict[str, Any]:
         """Bound when the first statement starts, so that an invalid value counts as its failure."""
-        return _params.bind(self._params, (name for each in self.statements for name in each.parameters()))
+        if self._values is None:
+            self._values = _params.bind(self._params, (name for each in self.statements for name in each.parameters()))
+        return self._values
 
 
 class Restarted(Exception):
@@ -73,23 +79,29 @@ class Execution:
         """Whether all rows were read."""
         return self._stream is None and self._failure is None
 
-    def start(self, session: Session, statement: Statement, params: dict[str, Any]) -> None:
-        """Runs the statement until its first batch is ready."""
+    def start(self, session: Session, statement: Statement, params: dict[str, Any], min_rows: int) -> Table:
+        """Runs the statement until it has given at least `min_rows` rows, or has ended."""
         may_commit = self.is_write or statement.transaction_step() == "commit"
-        if may_commit and (fatal_notes := FatalNotes()):
+        if may_commit and (fatal_notes := FatalNotes.find()):
             self._fatal_notes, statement = fatal_notes, statement.with_note_check(fatal_notes.accepts)
         try:
-            with self._waiting() as on_tick:
-                self._stream = stream = session.start(statement, params, self.handle, on_tick, self._checks_thread)
+            with _Waiting(self) as on_tick:
+                beginning = session.start(statement, params, self.handle, on_tick, self._checks_thread, min_rows)
         except Error:
             if self._fatal_notes and self._fatal_notes.raised:
                 raise self._fatal_notes.raised from None
             raise
-        self._take_columns(stream)
+        (self.header, self.kind, self.logical_types), table, rest = beginning
+        if isinstance(rest, Stream):
+            self._stream = rest
+        else:
+            self._take_report(rest)
+            self._end(None)
+        return table
 
     def describe(self, session: Session, statement: Statement, params: dict[str, Any]) -> Table:
         """Only plans the statement, and returns its columns."""
-        with self._waiting() as on_tick:
+        with _Waiting(self) as on_tick:
             return session.describe(statement, params, self.handle, on_tick)
 
     def read(self, min_rows: int, may_restart: bool = False) -> Table:
@@ -102,14 +114,14 @@ class Execution:
                 raise self._failure
             if not self._stream:
                 return self.header
-            with self._waiting() as on_tick:
+            with _Waiting(self) as on_tick:
                 table = self._read_stream(self._stream, min_rows, may_restart, on_tick)
             if len(table) < min_rows:
                 self._end(None)
             return table
 
     def read_first(self, min_rows: int) -> Table:
-        """The first call of `read`, for which a restart voids nothing."""
+        """The first call of `read` after a restart, for which another one voids nothing."""
         while True:
             with contextlib.suppress(Restarted):
                 return self.read(min_rows, may_restart=True)
@@ -120,7 +132,7 @@ class Execution:
             stream = self._stream
             if not stream or not any(arrow_type == "Utf8View" for _, arrow_type in first.fields()):
                 return first.concat([self.read(sys.maxsize, may_restart)]).convert(strings=True)
-            with self._waiting() as on_tick, ThreadPoolExecutor(os.cpu_count()) as pool:
+            with _Waiting(self) as on_tick, ThreadPoolExecutor(os.cpu_count()) as pool:
                 parts, is_last = [_start_conversion(pool, first)], False
                 while not is_last:
                     table = self._read_stream(stream, _ROWS_CONVERTED_AT_ONCE, may_restart, on_tick)
@@ -146,41 +158,46 @@ class Execution:
             if self._stream:
                 self._end(InterfaceError("the result was closed before all of its rows were read"))
 
-    def _take_columns(self, stream: Stream) -> None:
-        self.header, self.kind = stream.header(), stream.kind()
-        self.logical_types = stream.logical_types()
+    def _take_report(self, report: _Report) -> None:
+        notes, files = report
+        self.notes = [Note(message, kind) for kind, message in notes]
+        self.loaded_files = [LoadedFile(*fields) for fields in files]
 
     def _read_stream(self, stream: Stream, min_rows: int, may_restart: bool, on_tick: Callable[[], None]) -> Table:
         table = stream.read(min_rows, may_restart, on_tick)
         if table is None:
-            self._take_columns(stream)
+            self.header, self.kind, self.logical_types = stream.columns()
             raise Restarted
         return table
-
-    @contextlib.contextmanager
-    def _waiting(self) -> Iterator[Callable[[], None]]:
-        """Shows progress, and ends the statement on any exception."""
-        try:
-            with Progress(self.handle, self._shows_progress) as progress:
-                yield progress.tick
-        except Restarted:
-            raise
-        except BaseException as error:
-            failure = error if isinstance(error, Error) else OperationalError("the statement was interrupted")
-            failure = explain_failure(failure)
-            self.handle.cancel()
-            self._end(failure)
-            if isinstance(error, Error) and failure is not error:
-                raise failure from None
-            raise
 
     def _end(self, failure: Error | None) -> None:
         self.has_ended = True
         stream, self._stream, self._failure = self._stream, None, failure
         if stream and not isinstance(failure, OperationalError):
-            self.notes = [Note(message, kind) for kind, message in stream.notes()]
-            self.loaded_files = [LoadedFile(*fields) for fields in stream.loaded_files()]
+            self._take_report(stream.report())
         self._sources = None
+
+
+class _Waiting:
+    """A wait for a statement: shows progress, and ends the statement on any exception."""
+
+    def __init__(self, execution: Execution) -> None:
+        self._execution = execution
+        self._progress = Progress(execution.handle, execution._shows_progress)
+
+    def __enter__(self) -> Callable[[], None]:
+        return self._progress.tick
+
+    def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
+        if error is None or isinstance(error, Restarted):
+            return self._progress.erase()
+        failure = error if isinstance(error, Error) else OperationalError("the statement was interrupted")
+        failure = explain_failure(failure)
+        self._execution.handle.cancel()
+        self._execution._end(failure)
+        self._progress.erase()
+        if isinstance(error, Error) and failure is not error:
+            raise failure from None
 
 
 # A statement, its first rows, and the count of written rows or -1.
@@ -219,11 +236,15 @@ class Executions:
         return [execution.handle for execution in (self.shared or self).live()]
 
 
-@contextlib.contextmanager
-def with_sql(sql: str) -> Iterator[None]:
+class with_sql:
     """Gives errors the text that their position refers to."""
-    try:
-        yield
-    except Error as error:
-        error.sql = error.sql or sql
-        raise
+
+    def __init__(self, sql: str) -> None:
+        self._sql = sql
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
+        if isinstance(error, Error):
+            error.sql = error.sql or self._sql

@@ -96,8 +96,9 @@ def number_repeated_columns(frame: Any) -> None:
 def to_pandas(table: Table, categories: list[list[str] | None]) -> Any:
     pandas = require("pandas", ".df()")
     table = table.convert(strings=True, decimals=True, intervals=True)
-    convert = _series_from_arrow if importlib.util.find_spec("pyarrow") else _series_by_value
+    convert = _column_from_arrow if importlib.util.find_spec("pyarrow") else _series_by_value
     fields = table.fields()
+    rows = pandas.RangeIndex(len(table))
     columns = {}
     for index, (_, arrow_type) in enumerate(fields):
         if _holds_objects(arrow_type):
@@ -107,7 +108,11 @@ def to_pandas(table: Table, categories: list[list[str] | None]) -> Any:
     for index, labels in enumerate(categories):
         if labels:
             columns[index] = columns[index].astype(pandas.CategoricalDtype(labels, ordered=True))
-    frame = pandas.DataFrame(columns, index=pandas.RangeIndex(len(table)), copy=False)
+    for column in columns.values():
+        if isinstance(column, pandas.Series):
+            # pandas would align a series that has another index object.
+            column.index = rows
+    frame = pandas.DataFrame(columns, index=rows, copy=False)
     frame.columns = [name for name, _ in fields]
     return frame
 
@@ -121,7 +126,8 @@ def _nullable_dtype(arrow_type: str) -> str | None:
     return arrow_type if arrow_type in _INTEGERS else "boolean" if arrow_type == "Boolean" else None
 
 
-def _series_from_arrow(pandas: Any, table: Table, arrow_type: str) -> Any:
+def _column_from_arrow(pandas: Any, table: Table, arrow_type: str) -> Any:
+    """A series, or the NumPy array of one, which takes less time to make."""
     import pyarrow
 
     column = to_arrow(table).column(0)
@@ -132,7 +138,8 @@ def _series_from_arrow(pandas: Any, table: Table, arrow_type: str) -> Any:
     if column.num_chunks == 1:
         # A single chunk would be shared instead of copied, and the frame would be read-only.
         column = pyarrow.chunked_array([column.chunk(0), column.chunk(0).slice(0, 0)])
-    return column.to_pandas()
+    is_plain = arrow_type in (*_INTEGERS, "Boolean", "Date32", "Float32", "Float64")
+    return column.to_numpy() if is_plain else column.to_pandas()
 
 
 def _series_by_value(pandas: Any, table: Table, arrow_type: str) -> Any:

@@ -12,12 +12,20 @@ from ._errors import DIFFERENCE, Note, caller
 class FatalNotes:
     """The warning filters that apply to a note at the calling line. The engine asks them on its own thread."""
 
-    def __init__(self) -> None:
+    @classmethod
+    def find(cls) -> FatalNotes | None:
+        """None unless a filter makes some note an error."""
+        # From Python 3.14 on, the filters can belong to a context.
+        filters: Any = getattr(warnings, "_get_filters", lambda: warnings.filters)()
+        if not any(action == "error" for action, *_ in filters):
+            return None
+        found = cls(filters)
+        return found if any(action == "error" for action, _ in found._filters) else None
+
+    def __init__(self, filters: Any) -> None:
         frame = caller()[0]
         self._position = frame.f_code.co_filename, frame.f_lineno
         module = str(frame.f_globals.get("__name__", "<string>"))
-        # From Python 3.14 on, the filters can belong to a context.
-        filters: Any = getattr(warnings, "_get_filters", lambda: warnings.filters)()
         self._filters = [
             (action, message)
             for action, message, category, modules, line in filters
@@ -26,9 +34,6 @@ class FatalNotes:
         #: The note that has stopped the write.
         self.raised: Note | None = None
         self._has_accepted = False
-
-    def __bool__(self) -> bool:
-        return any(action == "error" for action, _ in self._filters)
 
     def accepts(self, notes: list[tuple[str, str]]) -> bool:
         candidates = (Note(message, kind) for kind, message in notes if kind != DIFFERENCE)

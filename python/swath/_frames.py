@@ -5,6 +5,7 @@ No data frame library is imported here: if the user has a frame, its library is 
 
 from __future__ import annotations
 
+import functools
 import itertools
 import sys
 import weakref
@@ -217,17 +218,19 @@ def _from_polars(name: str, frame: Any) -> Source:
         first, *others = (Table.from_arrow(selected.slice(offset, length)) for offset, length in chunks)
         return first.concat(others)
 
-    schema = {column: exportable(dtype) for column, dtype in frame.schema.items()}
-    labels = (list(dtype.categories) if isinstance(dtype, polars.Enum) else [] for dtype in frame.dtypes)
-    return Source(Table.from_arrow(polars.DataFrame(schema=schema)), load, list(map(_logical.from_labels, labels)))
+    dtypes = frame.dtypes
+    exported = list(map(exportable, dtypes))
+    empty = frame.clear() if exported == dtypes else polars.DataFrame(schema=dict(zip(frame.columns, exported)))
+    labels = (list(dtype.categories) if isinstance(dtype, polars.Enum) else [] for dtype in dtypes)
+    return Source(Table.from_arrow(empty), load, list(map(_logical.from_labels, labels)))
 
 
-def _warn_of_hidden_levels(name: str, frame: Any) -> None:
+def _warn_of_hidden_levels(name: str, frame: Any, labels: list[Any]) -> None:
     """Reports each index level that a column of the same name hides, unless they hold the same values."""
-    for label, column in frame.items():
+    for index, label in enumerate(labels):
         if label is not None and label in frame.index.names:
             level = frame.index.get_level_values(frame.index.names.index(label))
-            if not column.array.equals(level.array):
+            if not frame.iloc[:, index].array.equals(level.array):
                 message = f"the index level `{label}` of `{name}` is not read, because a column has its name"
                 warn(Note(f"{message}; rename one of them to read both", "lost"))
 
@@ -235,15 +238,17 @@ def _warn_of_hidden_levels(name: str, frame: Any) -> None:
 def _from_pandas(name: str, frame: Any) -> Source:
     # Named index levels are data, such as the keys after a groupby.
     levels = [level for level in frame.index.names if level is not None and level not in frame.columns]
-    _warn_of_hidden_levels(name, frame)
+    if any(level is not None for level in frame.index.names):
+        _warn_of_hidden_levels(name, frame, frame.columns.tolist())
     frame = frame.reset_index(level=levels) if levels else frame.copy(deep=False)
-    names = [str(label) for label in frame.columns]
+    names = [str(label) for label in frame.columns.tolist()]
     _check_unique(name, names)
-    columns = [column for _, column in frame.items()]
-    logical_types = list(map(_logical_type, columns))
+    dtypes = frame.dtypes.tolist()
+    logical_types = list(map(_logical_type, dtypes))
     try:
         import pyarrow
     except ImportError:
+        columns = [column for _, column in frame.items()]
         return _from_table(_convert_by_value(name, names, columns))._replace(logical_types=logical_types)
 
     arrays: dict[int, Any] = {}
@@ -251,7 +256,7 @@ def _from_pandas(name: str, frame: Any) -> Source:
     def convert(index: int) -> Any:
         if index not in arrays:
             try:
-                arrays[index] = _to_array(pyarrow, columns[index])
+                arrays[index] = _to_array(pyarrow, frame.iloc[:, index])
             except (pyarrow.ArrowException, TypeError, ValueError, ArithmeticError) as error:
                 raise DataError(
                     f"cannot convert column `{names[index]}` of `{name}`: {error}",
@@ -260,12 +265,14 @@ def _from_pandas(name: str, frame: Any) -> Source:
         return arrays[index]
 
     def arrow_type(index: int) -> Any:
-        column = columns[index]
+        dtype = dtypes[index]
         try:
-            if column.dtype != object:
-                return _to_array(pyarrow, column.iloc[:0]).type
+            if dtype.kind in "biufmM" or isinstance(dtype, sys.modules["pandas"].StringDtype):
+                return _to_arrow_type(dtype)
+            if dtype != "object":
+                return _to_array(pyarrow, frame.iloc[:0, index]).type
             # A column with a string has strings or fails. Other types depend on all values.
-            is_text = len(column) and isinstance(column.iloc[0], str)
+            is_text = len(frame) and isinstance(frame.iat[0, index], str)
             return pyarrow.string() if is_text else convert(index).type
         except (DataError, pyarrow.ArrowException, TypeError, ValueError, ArithmeticError):
             # Only a statement that reads the column fails.
@@ -280,11 +287,17 @@ def _from_pandas(name: str, frame: Any) -> Source:
     return Source(import_header(schema), load, logical_types)
 
 
-def _logical_type(column: Any) -> str | None:
+def _logical_type(dtype: Any) -> str | None:
     """Categories of strings with an order are an ENUM."""
-    if getattr(column.dtype, "ordered", False):
-        return _logical.from_labels(list(column.dtype.categories))
-    return _logical.from_arrow(getattr(column.dtype, "pyarrow_dtype", None))
+    if getattr(dtype, "ordered", False):
+        return _logical.from_labels(list(dtype.categories))
+    return _logical.from_arrow(getattr(dtype, "pyarrow_dtype", None))
+
+
+@functools.lru_cache(typed=True)
+def _to_arrow_type(dtype: Any) -> Any:
+    """For a dtype of numbers, times or strings. Making an empty column takes as long as a small statement does."""
+    return _to_array(sys.modules["pyarrow"], sys.modules["pandas"].Series([], dtype=dtype)).type
 
 
 def _to_array(pyarrow: Any, column: Any) -> Any:

@@ -12,7 +12,7 @@ _REFRESH_SECONDS = 0.2
 
 
 class Progress:
-    """A context manager for one wait. It erases its line at the end."""
+    """The line of one wait."""
 
     def __init__(self, handle: Handle, is_enabled: bool | None) -> None:
         self._handle = handle
@@ -20,10 +20,7 @@ class Progress:
         self._due = time.monotonic() + DELAY_SECONDS
         self._shown_len = 0
 
-    def __enter__(self) -> Progress:
-        return self
-
-    def __exit__(self, *_: object) -> None:
+    def erase(self) -> None:
         if self._shown_len:
             self._write(" " * self._shown_len + "\r")
 

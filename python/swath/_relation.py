@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Union
 from . import _export, _frames, _logical, _sql, _values
 from ._errors import ProgrammingError
 from ._execution import with_sql
-from ._result import BATCH_ROWS, ROWS_READ_AT_ONCE, Result
+from ._result import BATCH_ROWS, Result
 from ._rows import Rows
 from ._spool import Path
 from ._swath import Session, Statement, Table
@@ -61,8 +61,7 @@ class Relation(Rows):
     def execute(self) -> Result:
         """Runs the query."""
         with with_sql(self._sql):
-            execution = self._connection._start(self._statement, self._params, self._inputs)
-            table = execution.read_first(ROWS_READ_AT_ONCE)
+            execution, table = self._connection._start(self._statement, self._params, self._inputs)
         execution.warn()
         return Result(self._connection, execution, table)
 
