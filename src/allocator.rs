@@ -16,7 +16,7 @@ const KEPT_UNDER_LIMIT_MS: std::ffi::c_long = 25;
 
 /// Huge pages speed up large hash tables and buffers, but the first use of each clears 2 MB. So
 /// they are enabled only once this much is allocated in blocks of at least `COUNTED_BLOCK_BYTES`.
-const HUGE_PAGES_FROM_BYTES: isize = 40 << 20;
+const HUGE_PAGES_FROM_BYTES: isize = 8 << 20;
 const COUNTED_BLOCK_BYTES: usize = 16 << 10;
 
 /// Every block of mimalloc has this alignment. Asking for it explicitly takes a slower path that
