@@ -43,7 +43,24 @@ pub(super) fn prefers_single_task(plan: &LogicalPlan, len_max_bytes: usize) -> b
         None if has(follows_input_order) => total_bytes(plan),
         None => return false,
     };
-    len_bytes < len_max_bytes as u64 || has(draws_in_order)
+    let is_small = |len_bytes: u64| len_bytes < len_max_bytes as u64;
+    is_small(len_bytes) && is_small(scalar_subquery_bytes(plan)) || has(draws_in_order)
+}
+
+/// The input of the subqueries that run by themselves, and so cannot reorder the rows of the plan.
+fn scalar_subquery_bytes(plan: &LogicalPlan) -> u64 {
+    let mut total = 0_u64;
+    let seen = any_node(plan, |node| {
+        any_expr(node, |expr| {
+            if let Expr::ScalarSubquery(scalar) = expr
+                && scalar.outer_ref_columns.is_empty()
+            {
+                total = total.saturating_add(total_bytes(&scalar.subquery));
+            }
+            Ok(false)
+        })
+    });
+    seen.map_or(u64::MAX, |_| total)
 }
 
 /// A sequence, and a sample with a seed, must give each row the same number in every run.
@@ -114,5 +131,28 @@ fn stored_bytes(scan: &TableScan) -> u64 {
     match provider.is::<MemTable>() {
         true => count_rows(provider.as_ref()).unwrap_or(0) as u64 * ROW_BYTES,
         false => file_bytes(provider.as_ref()).unwrap_or(0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::prelude::SessionContext;
+    use swath_testing::block_on;
+
+    use super::*;
+
+    #[test]
+    fn a_large_scalar_subquery_gets_all_tasks() {
+        let state = SessionContext::new().state();
+        for (sql, is_single) in [
+            ("SELECT (SELECT sum(value) FROM range(10))", true),
+            ("SELECT (SELECT sum(value) FROM range(1000))", false),
+            ("SELECT * FROM range(9) WHERE value < (SELECT max(value) FROM range(1000))", false),
+            // As a join, it would reorder the rows.
+            ("SELECT * FROM range(9) WHERE value IN (SELECT value FROM range(1000))", true),
+        ] {
+            let plan = block_on(state.create_logical_plan(sql)).expect("it binds");
+            assert_eq!(prefers_single_task(&plan, 1000), is_single, "{sql}");
+        }
     }
 }
