@@ -102,13 +102,11 @@ impl TableProvider for Frame {
                 return Ok(Arc::new(scan));
             }
         };
-        let slices: Vec<RecordBatch> = table.batches.iter().flat_map(split).collect();
         // One partition keeps the order of the rows; the optimizer splits it where order is free.
         if table.nbytes() <= COPY_AT_ONCE_MAX_BYTES {
-            let batches = slices.iter().map(|batch| copy_batch(batch, &schema));
-            let batches = batches.collect::<Result<Vec<_>>>()?;
-            return MemTable::try_new(schema, vec![batches])?.scan(state, None, &[], None).await;
+            return copy_rows(&table, schema)?.scan(state, None, &[], None).await;
         }
+        let slices: Vec<RecordBatch> = table.batches.iter().flat_map(split).collect();
         let source = MemTable::try_new(Arc::clone(&table.schema), vec![slices])?;
         let input = source.scan(state, None, &[], None).await?;
         let fields = table.schema.fields().iter().zip(schema.fields().iter()).enumerate();
@@ -117,6 +115,13 @@ impl TableProvider for Frame {
             .collect();
         Ok(Arc::new(ProjectionExec::try_new(columns, input)?))
     }
+}
+
+/// A copy of all rows of a table, with the engine's types.
+pub(crate) fn copy_rows(table: &Table, schema: SchemaRef) -> Result<MemTable> {
+    let batches = table.batches.iter().flat_map(split).map(|batch| copy_batch(&batch, &schema));
+    let batches = batches.collect::<Result<Vec<_>>>()?;
+    MemTable::try_new(schema, vec![batches])
 }
 
 fn engine_field(field: &FieldRef) -> FieldRef {

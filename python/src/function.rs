@@ -1,10 +1,12 @@
 //! Python functions as scalar functions. A result is converted to the declared type only if it is
 //! of the same kind and no value changes, except for rounding to a floating-point type.
 
+use std::iter::once;
 use std::sync::Arc;
 
+use pyo3::exceptions::PyStopIteration;
 use pyo3::prelude::*;
-use pyo3::types::PyTuple;
+use pyo3::types::{PyList, PyTuple};
 use swath::arrow::array::{
     Array, ArrayRef, AsArray, MapArray, RecordBatch, RecordBatchOptions, new_empty_array,
 };
@@ -54,21 +56,30 @@ pub(crate) fn call_function(
 #[expect(clippy::needless_pass_by_value, reason = "PyO3 extracts the lists")]
 pub(crate) fn call_by_row<'py>(
     function: &Bound<'py, PyAny>,
-    columns: Vec<Vec<Bound<'py, PyAny>>>,
+    columns: Vec<Bound<'py, PyList>>,
     row_count: usize,
     takes_nulls: bool,
     handles: Vec<Bound<'py, Handle>>,
 ) -> PyResult<Option<Vec<Bound<'py, PyAny>>>> {
     let py = function.py();
+    let has_null = |column: &Bound<'py, PyList>| column.iter().any(|value| value.is_none());
+    let skips_rows = !takes_nulls && columns.iter().any(has_null);
+    // Python's `map` makes no tuple of the arguments, which would take a fifth of the time.
+    let mut calls = None;
+    if !skips_rows && !columns.is_empty() {
+        let operands = Vec::from_iter(once(function).chain(columns.iter().map(Bound::as_any)));
+        let map = py.import("builtins")?.getattr("map")?;
+        calls = Some(map.call1(PyTuple::new(py, operands)?)?.try_iter()?);
+    }
     let mut results = Vec::with_capacity(row_count);
     for row in 0..row_count {
         if handles.iter().all(|handle| handle.get().0.is_cancelled()) {
             return Ok(None);
         }
-        let arguments = columns.iter().map(|column| &column[row]);
-        results.push(match takes_nulls || !arguments.clone().any(PyAnyMethods::is_none) {
-            true => function.call1(PyTuple::new(py, arguments)?)?,
-            false => py.None().into_bound(py),
+        results.push(match &mut calls {
+            // `map` takes this exception of the function for its own end.
+            Some(calls) => calls.next().unwrap_or_else(|| Err(PyStopIteration::new_err(())))?,
+            None => call_unless_null(function, &columns, row)?,
         });
         // A function that is not written in Python never lets another thread cancel it.
         if row % ROWS_BETWEEN_YIELDS == ROWS_BETWEEN_YIELDS - 1 {
@@ -76,6 +87,20 @@ pub(crate) fn call_by_row<'py>(
         }
     }
     Ok(Some(results))
+}
+
+fn call_unless_null<'py>(
+    function: &Bound<'py, PyAny>,
+    columns: &[Bound<'py, PyList>],
+    row: usize,
+) -> PyResult<Bound<'py, PyAny>> {
+    let py = function.py();
+    let arguments = columns.iter().map(|column| column.get_item(row));
+    let arguments = arguments.collect::<PyResult<Vec<_>>>()?;
+    if arguments.iter().any(PyAnyMethods::is_none) {
+        return Ok(py.None().into_bound(py));
+    }
+    function.call1(PyTuple::new(py, arguments)?)
 }
 
 /// Within a map, all temporal types without a zone are of one kind, and a Boolean is a number.

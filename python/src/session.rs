@@ -13,7 +13,7 @@ use swath::datafusion::catalog::TableProvider;
 use swath::{Effect, Engine, EngineBuilder, TransactionStatus};
 
 use crate::error::{call_python, exception};
-use crate::frame::Frame;
+use crate::frame::{Frame, copy_rows};
 use crate::function::call_function;
 use crate::params::to_params;
 use crate::process::ProcessLocal;
@@ -195,10 +195,15 @@ impl Session {
         Ok(Table { schema: Arc::clone(description.schema()), batches: Vec::new() })
     }
 
-    /// The same session, in which a name refers to a frame.
-    fn with_frame(&self, name: &str, source: &Bound<'_, PyAny>) -> PyResult<Self> {
+    /// The same session, in which a name refers to a frame, or to a copy of all of its `rows`.
+    fn with_frame(
+        &self,
+        name: &str,
+        source: &Bound<'_, PyAny>,
+        rows: Option<&Table>,
+    ) -> PyResult<Self> {
         let session = self.0.get()?;
-        Ok(Session(ProcessLocal::new(session.with_table(name, to_frame(session, source)?))))
+        Ok(Session(ProcessLocal::new(session.with_table(name, to_frame(session, source, rows)?))))
     }
 
     /// The same session, in which a name refers to a query of `origin`, if that can be a subquery.
@@ -242,7 +247,7 @@ impl Session {
 
     fn register(&self, name: &str, source: &Bound<'_, PyAny>) -> PyResult<Registration> {
         let session = self.0.get()?;
-        let frame = to_frame(session, source)?;
+        let frame = to_frame(session, source, None)?;
         let register = || session.register_table(name, Arc::clone(&frame));
         source.py().detach(register).map_err(exception)?;
         Ok(Registration(frame))
@@ -264,11 +269,17 @@ impl Session {
 fn to_frame(
     session: &swath::Session,
     source: &Bound<'_, PyAny>,
+    rows: Option<&Table>,
 ) -> PyResult<Arc<dyn TableProvider>> {
     let header = Table::from_object(&source.getattr("header")?)?;
     let (load, prune) = (source.getattr("load")?, source.getattr("prune")?);
     let prune = (!prune.is_none()).then(|| prune.unbind());
-    let frame: Arc<dyn TableProvider> = Arc::new(Frame::new(&header.schema, load.unbind(), prune));
+    let frame = Frame::new(&header.schema, load.unbind(), prune);
+    // Only a statement that reads a column fails if that cannot be copied.
+    let frame: Arc<dyn TableProvider> = match rows.map(|rows| copy_rows(rows, frame.schema())) {
+        Some(Ok(copy)) => Arc::new(copy),
+        _ => Arc::new(frame),
+    };
     let types: Vec<Option<String>> = source.getattr("logical_types")?.extract()?;
     session.declare_logical_types(&frame, &types).map_err(exception)?;
     Ok(frame)

@@ -374,8 +374,9 @@ class Connection(Exports):
     def _start(self, statement: Statement, values: dict[str, Any], inputs: dict[str, Input]) -> tuple[Execution, Table]:
         """Runs a write to its end, and a query until its first rows."""
         execution = self._new_execution(inputs)
-        session = with_inputs(self, inputs)
-        execution.is_write = session.effect(statement) == "write"
+        effect = self._open_session().effect(statement)
+        execution.is_write = effect == "write"
+        session = with_inputs(self, inputs, only_reads=effect == "read")
         if inputs or self._registered:
             registered = (self._registered.get(name.lower()) for name in statement.table_names())
             execution.frame_categories = frame_categories([*inputs.values(), *(each[1] for each in registered if each)])

@@ -20,6 +20,10 @@ from ._swath import Table
 
 _CHUNK_ROWS_MIN = 8192
 _SCAN_ROWS = 65_536
+# Converting all columns of such a frame takes less time than the shortcuts for tables in memory save.
+_SMALL_ROWS_MAX = 4096
+_SMALL_COLUMNS_MAX = 12
+_SMALL_BYTES_MAX = 1 << 20
 
 # Streams that were read, and can be read only once. They would otherwise look like empty tables.
 _consumed: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
@@ -35,6 +39,20 @@ class Source(NamedTuple):
     # Takes the filters of a scan, and returns a `load` that may skip rows which they exclude.
     prune: Callable[[list[list[_pruning.Comparison]]], Callable[[list[int]], Any]] | None = None
     is_pandas: bool = False
+    # Known if the rows are in memory, and no column holds Python objects.
+    row_count: int | None = None
+
+    def load_if_small(self) -> Table | None:
+        """All rows and columns of a small frame."""
+        column_count = len(self.header.fields())
+        if self.row_count is None or self.row_count > _SMALL_ROWS_MAX or not 0 < column_count <= _SMALL_COLUMNS_MAX:
+            return None
+        try:
+            rows = self.load(list(range(column_count)))
+        except Exception:
+            # The statement may not read the column that fails.
+            return None
+        return rows if isinstance(rows, Table) and rows.nbytes() <= _SMALL_BYTES_MAX else None
 
 
 def find_variable(name: str, scopes: Sequence[Mapping[str, Any]]) -> tuple[str, Any] | None:
@@ -102,7 +120,7 @@ def _check_unique(name: str, columns: list[str]) -> None:
 
 
 def _from_table(table: Table) -> Source:
-    return Source(table.slice(0, 0), table.select)
+    return Source(table.slice(0, 0), table.select, row_count=len(table))
 
 
 def _from_scan(header: Table, scan: Callable[[list[int]], Iterator[Table]]) -> Source:
@@ -222,7 +240,7 @@ def _from_polars(name: str, frame: Any) -> Source:
     exported = list(map(exportable, dtypes))
     empty = frame.clear() if exported == dtypes else polars.DataFrame(schema=dict(zip(frame.columns, exported)))
     labels = (list(dtype.categories) if isinstance(dtype, polars.Enum) else [] for dtype in dtypes)
-    return Source(Table.from_arrow(empty), load, list(map(_logical.from_labels, labels)))
+    return Source(Table.from_arrow(empty), load, list(map(_logical.from_labels, labels)), row_count=frame.height)
 
 
 def _warn_of_hidden_levels(name: str, frame: Any, labels: list[Any]) -> None:
@@ -284,7 +302,8 @@ def _from_pandas(name: str, frame: Any) -> Source:
         return import_arrow(pyarrow.table([convert(index) for index in indexes], [names[i] for i in indexes]))
 
     schema = pyarrow.schema([(column, arrow_type(index)) for index, column in enumerate(names)])
-    return Source(import_header(schema), load, logical_types)
+    row_count = None if any(dtype == "object" for dtype in dtypes) else len(frame)
+    return Source(import_header(schema), load, logical_types, row_count=row_count)
 
 
 def _logical_type(dtype: Any) -> str | None:

@@ -210,8 +210,11 @@ def frame_categories(inputs: Iterable[Input]) -> list[list[str]]:
     return found
 
 
-def with_inputs(connection: Connection, inputs: dict[str, Input]) -> Session:
-    """A view of the connection's session in which these names are tables."""
+def with_inputs(connection: Connection, inputs: dict[str, Input], only_reads: bool = False) -> Session:
+    """A view of the connection's session in which these names are tables.
+
+    A statement that `only_reads` gets copies of small frames, which another one could change.
+    """
     session = connection._open_session()
     for name, value in inputs.items():
         if isinstance(value, Relation):
@@ -221,5 +224,5 @@ def with_inputs(connection: Connection, inputs: dict[str, Input]) -> Session:
                     session = inlined
                     continue
             value = _frames.to_source(name, value.execute(), connection._spill_dir)
-        session = session.with_frame(name, value)
+        session = session.with_frame(name, value, value.load_if_small() if only_reads else None)
     return session

@@ -241,3 +241,21 @@ def test_results_keep_logical_types(con, method):
         assert con.sql(f'SELECT {uses} FROM "{name}"').fetchall() == [("hi", "hi", "[[1]]", True)]
     assert rows.df(categories=True)["e"].dtype == pd.CategoricalDtype(["lo", "mid", "hi"], ordered=True)
     assert not isinstance(rows.df()["e"].dtype, pd.CategoricalDtype)
+
+
+@pytest.mark.parametrize("make", [pd.DataFrame, pl.DataFrame, pa.table])
+def test_a_repeated_query_sees_each_new_small_frame(con, make):
+    for number in range(3):
+        frame = make({"a": [number, 9], "b": [str(number), "x"]})
+        assert con.sql("SELECT b FROM frame WHERE a < ?", [5]).fetchall() == [(str(number),)]
+        with pytest.raises(swath.Error):
+            con.sql("DELETE FROM frame")
+    assert len(frame) == 2
+
+
+def test_a_column_of_a_small_frame_that_cannot_be_converted_fails_only_its_readers(con):
+    frame = pl.DataFrame({"a": [1], "wide": pl.Series([2**127 - 1], dtype=pl.Int128)})
+    assert con.sql("SELECT a FROM frame").fetchall() == [(1,)]
+    with pytest.raises(swath.Error):
+        con.sql("SELECT wide FROM frame")
+    assert len(frame) == 1

@@ -159,3 +159,9 @@ def test_an_interrupt_stops_a_shared_function_only_for_its_own_connection():
             first.sql("SELECT f(i) FROM range(100) t(i)")
         assert calls == [0]
         assert second.sql("SELECT sum(f(i)) FROM range(100) t(i)").fetchall() == [(4950,)]
+
+
+def test_stop_iteration_is_a_failure_like_any_other(con):
+    con.create_function("first_of", lambda count: next(iter(range(count))), [int], int)
+    with pytest.raises(swath.Error, match="StopIteration"):
+        con.sql("SELECT first_of(n) FROM (VALUES (2), (0), (1)) t(n)")

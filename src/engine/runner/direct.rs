@@ -97,10 +97,11 @@ impl Gate<'_> {
         if self.catalog.has_temporary_view(key) {
             return false;
         }
-        let Some((schema, name)) = self.catalog.find_session_table(key) else { return false };
-        let table = schema.session_tables.table(&name).now_or_never();
-        table
-            .and_then(|table| count_rows(table.ok()??.as_ref()))
-            .is_some_and(|count| count <= TABLE_ROWS_MAX)
+        let table = self.catalog.default_schema().hidden_table(key).or_else(|| {
+            let (schema, name) = self.catalog.find_session_table(key)?;
+            schema.session_tables.table(&name).now_or_never()?.ok()?
+        });
+        let row_count = table.and_then(|table| count_rows(table.as_ref()));
+        row_count.is_some_and(|count| count <= TABLE_ROWS_MAX)
     }
 }

@@ -1,6 +1,8 @@
 //! Which plans share an entry, and that a reused plan equals one that is optimized by itself.
 
-use datafusion::prelude::SessionContext;
+use datafusion::arrow::array::AsArray;
+use datafusion::arrow::datatypes::Int32Type;
+use datafusion::prelude::{DataFrame, SessionContext};
 use swath_testing::block_on;
 
 use super::*;
@@ -73,6 +75,24 @@ fn a_computed_column_has_parameters_if_it_has_a_name() {
         assert_eq!(tester.is_new(&format!("SELECT {first} FROM t")), Some(true));
         assert_eq!(tester.is_new(&format!("SELECT {second} FROM t")), Some(!is_shared), "{first}");
     }
+}
+
+#[test]
+fn the_number_of_a_hidden_table_is_not_part_of_the_key() {
+    let tester = Tester::new();
+    let state = tester.context.state();
+    let settings = Arc::clone(state.config_options());
+    let passes = Passes { target: PlanTarget::Local, cache: None };
+    for number in 1..4 {
+        let name = format!("{}{number}", swath_common::units::HIDDEN);
+        tester.run(&format!("CREATE TABLE {name} (n INT) AS VALUES ({number})"));
+        let sql = format!("SELECT frame.n FROM {name} AS frame WHERE n > 0");
+        let bound = block_on(state.create_logical_plan(&sql)).expect("the query binds");
+        let plan = tester.cache.optimize(&bound, &passes, &state, &settings).expect("it is kept");
+        let rows = block_on(DataFrame::new(state.clone(), plan).collect()).expect("it runs");
+        assert_eq!(rows[0].column(0).as_primitive::<Int32Type>().values(), &[number]);
+    }
+    assert_eq!(tester.len(), 1);
 }
 
 #[test]
