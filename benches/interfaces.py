@@ -167,6 +167,13 @@ def connect(engine: str, extension: str = "") -> Any:
     return connection
 
 
+def connect_as_duckdb(engine: str) -> Any:
+    """The tables of `swath.duckdb` are those of a catalog in memory."""
+    if engine == "swath":
+        return importlib.import_module("swath.duckdb").connect(cache=False, progress=False)
+    return connect(engine)
+
+
 # Results in a form that engines share.
 
 
@@ -514,13 +521,15 @@ def extension_peer(name: str, extension: str, sql: str, read: Callable[[], objec
         add(name, [], {"duckdb-1.5": partial(run_in_worker, f"{name}:extension", "duckdb-1.5", True, read)})
 
 
-def python(name: str, work: Callable[..., Any], setup: str = "", **frames: Callable[[], Any]) -> None:
+def python(
+    name: str, work: Callable[..., Any], setup: str = "", opens: Callable[[str], Any] = connect, **frames: Any
+) -> None:
     """`work` gets a connection that has run `setup`, and the frames."""
 
     def prepare(engine: str) -> Callable[[], Any]:
         for package in ("pandas", "polars", "pyarrow.compute"):
             importlib.import_module(package)
-        connection = connect(engine)
+        connection = opens(engine)
         connection.execute(setup or "SELECT 1")
         return partial(work, connection, **{key: make() for key, make in frames.items()})
 
@@ -740,6 +749,8 @@ def define_scripts() -> None:
     script("script/text-lookups", [SMALL, *map(by_name.format, keys(300))])
     joined = "SELECT id, plan FROM t JOIN u USING (name) WHERE id BETWEEN {0} AND {0} + 20 ORDER BY id"
     script("script/joined-lookups", [*tables, *map(joined.format, keys(200))])
+    listed = (f"SELECT id, name FROM t WHERE id IN ({n}, {n + 7}, {n + 900}, {n * 2}) ORDER BY id" for n in keys(200))
+    script("script/listed-lookups", [SMALL, *listed])
     view = "CREATE VIEW v AS SELECT id, upper(name) AS name, amount * quantity AS amount FROM t"
     script("script/view-lookups", [SMALL, view, *(LOOKUP.format(n).replace("FROM t", "FROM v") for n in keys(300))])
     transfer = "BEGIN; UPDATE t SET amount = amount - 1 WHERE id = {0}; DELETE FROM t WHERE id = {0} + 1; COMMIT"
@@ -752,6 +763,8 @@ def define_scripts() -> None:
 def frame(library: str, size: str) -> Any:
     if library == "pandas":
         return importlib.import_module("pyarrow.parquet").read_table(f"{size}.parquet").to_pandas(date_as_object=False)
+    if library == "pyarrow":
+        return importlib.import_module("pyarrow.parquet").read_table(f"{size}.parquet")
     return importlib.import_module("polars").read_parquet(f"{size}.parquet")
 
 
@@ -781,6 +794,18 @@ def insert_many(connection: Any) -> Any:
     return connection.execute(SUM).fetchall()
 
 
+def list_pages(connection: Any) -> list[Any]:
+    sql = "SELECT id, name FROM t WHERE region = ? AND id > ? ORDER BY id LIMIT 10"
+    return [row for n in keys(200) for row in connection.execute(sql, ["north", n]).fetchall()]
+
+
+def keep_counts(connection: Any) -> Any:
+    sql = "INSERT INTO t VALUES (?, ?, 1) ON CONFLICT (id) DO UPDATE SET amount = amount + 1, name = excluded.name"
+    for n in keys(200, 40):
+        connection.execute(sql, [n, f"user-{n}"])
+    return connection.execute(SUM).fetchall()
+
+
 def call_function(kind: str, count: int, connection: Any) -> Any:
     compute = importlib.import_module("pyarrow.compute")
     function = (lambda value: value * 2) if kind == "native" else (lambda values: compute.multiply(values, 2))
@@ -803,6 +828,9 @@ def define_python() -> None:
     python("python/inserts", insert_each, EMPTY.format(""))
     python("python/executemany", insert_many, EMPTY.format(""))
     python("python/updatemany", update_many, SMALL)
+    python("python/catalog-lookups", look_up, SMALL, connect_as_duckdb)
+    python("python/pages", list_pages, SMALL)
+    python("python/upserts", keep_counts, EMPTY.format("PRIMARY KEY"))
     python("python/small-df", lambda it: [it.sql(f"FROM t LIMIT {n}").df() for n in range(1, 101)][-1], SMALL)
     python("python/fetchall", lambda it: it.execute("SELECT * EXCLUDE (day) FROM t").fetchall(), LARGE)
     typed = "SELECT day, day + INTERVAL 90 MINUTE, amount::DECIMAL(12, 2) FROM t WHERE id < 300000"
@@ -811,7 +839,8 @@ def define_python() -> None:
     python("python/df", lambda it: it.sql("FROM t").df(), LARGE)
     python("python/arrow", lambda it: it.sql("FROM t").to_arrow_table(), LARGE)
     python("python/pl", lambda it: it.sql("FROM t").pl(), LARGE)
-    for library in ("pandas", "polars"):
+    python("python/read-parquet", lambda it: it.read_parquet("large.parquet").df(), "FROM 'large.parquet' LIMIT 0")
+    for library in ("pandas", "polars", "pyarrow"):
         for size, count in (("tiny", 50), ("large", 1)):
             rows = partial(frame, library, size)
             python(f"python/{library}-{size}", partial(scan_frame, count), f"FROM '{size}.parquet' LIMIT 0", rows=rows)
