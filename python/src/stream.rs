@@ -1,5 +1,5 @@
-//! The result of a statement, which is read in parts. One call returns all that Python needs to know
-//! with a part, so a small statement takes no second one.
+//! The result stream of a statement. [`begin`] returns the columns, the first rows and, if there
+//! are no more, the notes, so that one call from Python reads a small result.
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -60,7 +60,7 @@ pub(crate) enum Rest {
     Ended(Report),
 }
 
-/// Reads at least `min_rows` rows, or all of them. A restart voids nothing yet.
+/// Reads at least `min_rows` rows, or all of them. It may restart: no row has been returned.
 pub(crate) async fn begin(mut stream: AnswerStream, min_rows: usize) -> swath::Result<Beginning> {
     loop {
         let Some(table) = read_rows(&mut stream, min_rows, true).await? else { continue };

@@ -243,9 +243,11 @@ def _from_polars(name: str, frame: Any) -> Source:
     return Source(Table.from_arrow(empty), load, list(map(_logical.from_labels, labels)), row_count=frame.height)
 
 
-def _warn_of_hidden_levels(name: str, frame: Any, labels: list[Any]) -> None:
+def _warn_of_hidden_levels(name: str, frame: Any) -> None:
     """Reports each index level that a column of the same name hides, unless they hold the same values."""
-    for index, label in enumerate(labels):
+    if all(level is None for level in frame.index.names):
+        return
+    for index, label in enumerate(frame.columns.tolist()):
         if label is not None and label in frame.index.names:
             level = frame.index.get_level_values(frame.index.names.index(label))
             if not frame.iloc[:, index].array.equals(level.array):
@@ -256,8 +258,7 @@ def _warn_of_hidden_levels(name: str, frame: Any, labels: list[Any]) -> None:
 def _from_pandas(name: str, frame: Any) -> Source:
     # Named index levels are data, such as the keys after a groupby.
     levels = [level for level in frame.index.names if level is not None and level not in frame.columns]
-    if any(level is not None for level in frame.index.names):
-        _warn_of_hidden_levels(name, frame, frame.columns.tolist())
+    _warn_of_hidden_levels(name, frame)
     frame = frame.reset_index(level=levels) if levels else frame.copy(deep=False)
     names = [str(label) for label in frame.columns.tolist()]
     _check_unique(name, names)

@@ -213,7 +213,7 @@ def frame_categories(inputs: Iterable[Input]) -> list[list[str]]:
 def with_inputs(connection: Connection, inputs: dict[str, Input], only_reads: bool = False) -> Session:
     """A view of the connection's session in which these names are tables.
 
-    A statement that `only_reads` gets copies of small frames, which another one could change.
+    With `only_reads`, a small frame is copied into a table in memory. A write must not get one: it could change it.
     """
     session = connection._open_session()
     for name, value in inputs.items():

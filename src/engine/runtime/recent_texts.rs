@@ -1,6 +1,6 @@
-//! The statements with parameters that a session has parsed last. A program repeats their texts.
+//! An LRU cache of parsed statements that have parameters, keyed by their SQL text.
 //!
-//! Parsing depends on nothing but the text, so no entry ever becomes wrong.
+//! Parsing depends only on the SQL text, so an entry never has to be invalidated.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ const COUNT_MAX: usize = 32;
 const TOKENS_MAX: usize = 256;
 const TEXT_LEN_MAX_BYTES: usize = 4096;
 
-/// A text that is one statement.
+/// The SQL text of one statement, and its syntax tree.
 #[derive(Clone)]
 pub(crate) struct ParsedText {
     pub(crate) text: Arc<str>,
@@ -20,7 +20,7 @@ pub(crate) struct ParsedText {
     pub(crate) token_count: usize,
 }
 
-/// The most recently used text is the last.
+/// The most recently used entry is the last.
 #[derive(Default)]
 pub(crate) struct RecentTexts(Mutex<Vec<ParsedText>>);
 
