@@ -6,9 +6,9 @@
     /tmp/peers/bin/pip install fastexcel xlsxwriter pandas
     PATH=/tmp/peers/bin:$PATH python3 benches/compare/run.py clickbench --form parquet --swath target/release/swath
 
-Suites: analyst, bi, clickbench, demanding, everyday, h2o, 1brc, layouts, nested, statements, telemetry, tpcds,
-tpch, wide (16 columns), small (10,000 files), writing. Those named NAME-held-out have queries that are not tuned for.
-The suites memory, s3 and cluster run under a memory limit, on an S3 server and on two executors.
+Suites: analyst, bi, clickbench, demanding, everyday, h2o, 1brc, layouts, nested, ordinary, statements, telemetry,
+tpcds, tpch, wide (16 columns), small (10,000 files), writing. Those named NAME-held-out have queries that are not
+tuned for. The suites memory, s3 and cluster run under a memory limit, on an S3 server and on two executors.
 The data is made once. Answers are compared before times are shown. The exit code is 1 if swath fails
 a query, or if its answer differs from that of a peer and no other peer confirms it.
 

@@ -33,6 +33,7 @@ SAMPLE = [
     ("nested", "nested", "parquet", 5),
     ("analyst", "analyst", "parquet", 5),
     ("demanding", "demanding", "parquet", 3),
+    ("ordinary", "ordinary", "parquet", 2),
     ("telemetry", "telemetry", "parquet", 2),
     ("bi", "bi", "parquet", 2),
     ("writing", "writing", "parquet", 2),

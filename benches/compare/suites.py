@@ -19,6 +19,7 @@ import layouts_held_out
 import nested
 import nested_data
 import nested_held_out
+import ordinary
 import statements
 import statements_held_out
 import telemetry
@@ -218,6 +219,7 @@ SUITES = {
     "layouts-held-out": (layouts_held_out.questions, layouts_held_out.make, 1_000_000),
     "nested": (nested.questions, nested_data.make, 3_000_000),
     "nested-held-out": (nested_held_out.questions, nested_data.make, 3_000_000),
+    "ordinary": (ordinary.questions, ordinary.make, 5_000_000),
     "statements": (statements.questions, statements.make, 1_000_000),
     "statements-held-out": (statements_held_out.questions, statements.make, 1_000_000),
     "telemetry": (telemetry.questions, telemetry.make, 5_000_000),
