@@ -9,7 +9,10 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use pyo3::prelude::*;
 use swath::Error;
-use swath::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions};
+use swath::arrow::array::{
+    Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions, StringViewArray,
+};
+use swath::arrow::buffer::Buffer;
 use swath::arrow::compute::{CastOptions, cast_with_options, concat};
 use swath::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, Schema, SchemaRef};
 use swath::binding::one_nan;
@@ -193,7 +196,17 @@ pub(crate) fn copy_array(array: &ArrayRef, data_type: &DataType) -> Result<Array
     // Views of views, and of dictionary values, still refer to the buffers of the frame.
     let owns_strings = matches!(array.data_type(), DataType::Utf8 | DataType::LargeUtf8);
     if !owns_strings && let Some(views) = copy.as_string_view_opt() {
-        return Ok(Arc::new(views.gc()));
+        return Ok(Arc::new(copy_strings(views)?));
     }
     Ok(if data_type.is_floating() { one_nan(&copy) } else { copy })
+}
+
+/// Copies each string, or the buffers if rows share their strings and that takes less memory.
+fn copy_strings(strings: &StringViewArray) -> Result<StringViewArray> {
+    let buffers = strings.data_buffers();
+    if strings.total_buffer_bytes_used() <= buffers.iter().map(Buffer::len).sum() {
+        return Ok(strings.gc());
+    }
+    let copies = Vec::from_iter(buffers.iter().map(|buffer| Buffer::from(buffer.as_slice())));
+    Ok(StringViewArray::try_new(strings.views().clone(), copies, strings.nulls().cloned())?)
 }

@@ -253,6 +253,19 @@ def test_a_repeated_query_sees_each_new_small_frame(con, make):
     assert len(frame) == 2
 
 
+@pytest.mark.parametrize("has_views", [False, True])
+def test_a_string_that_rows_share_is_copied_once(con, has_views):
+    resource = pytest.importorskip("resource")
+    string, rows = "x" * 250_000, [0] * 4096
+    frame = pa.table({"s": pa.DictionaryArray.from_arrays(rows, [string])})
+    if has_views:
+        frame = pl.DataFrame({"s": [string]})[rows]
+    before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    assert con.sql("SELECT count(s) FROM frame").fetchall() == [(4096,)]
+    # A copy for each row would take 1 GB.
+    assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss < 2 * before
+
+
 def test_a_column_of_a_small_frame_that_cannot_be_converted_fails_only_its_readers(con):
     frame = pl.DataFrame({"a": [1], "wide": pl.Series([2**127 - 1], dtype=pl.Int128)})
     assert con.sql("SELECT a FROM frame").fetchall() == [(1,)]
