@@ -18,6 +18,7 @@ pub mod hash_index;
 pub mod interruption;
 pub mod loaded_file;
 pub mod logical_type;
+pub mod lru_list;
 pub mod nested_types;
 pub mod nested_values;
 pub mod normalized_key;

@@ -8,13 +8,16 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::MemTable;
+use datafusion::common::TableReference;
 use parking_lot::Mutex;
+use swath_common::lru_list::LruList;
 
 const ENTRIES_MAX: usize = 256;
 
 /// One version of a table, with its instants in one time zone.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Version {
+    pub(crate) table: TableReference,
     pub(crate) files: Vec<String>,
     pub(crate) schema: SchemaRef,
 }
@@ -46,44 +49,44 @@ impl Entry {
     }
 }
 
-/// The most recently used entry is the last.
 #[derive(Debug, Default)]
-pub(crate) struct DecodedTables(Mutex<Vec<Entry>>);
+pub(crate) struct DecodedTables(Mutex<LruList<Entry, ENTRIES_MAX>>);
 
 impl DecodedTables {
-    /// Records a read.
+    /// Records a read. The first one of a version drops the other versions of its table.
     pub(crate) fn begin_use(&self, version: &Version) -> Use {
         let mut entries = self.0.lock();
-        let Some(position) = entries.iter().rposition(|entry| entry.version == *version) else {
-            if entries.len() == ENTRIES_MAX {
-                entries.remove(0);
-            }
-            entries.push(Entry { version: version.clone(), next_use: Use::Decode });
-            return Use::ReadFiles;
-        };
-        let found = entries[position].next_use.clone();
-        entries[position..].rotate_left(1);
-        found
+        if let Some(entry) = entries.find(|entry| entry.version == *version) {
+            return entry.next_use.clone();
+        }
+        entries.retain(|it| it.version.table != version.table || it.version.files == version.files);
+        entries.push(Entry { version: version.clone(), next_use: Use::Decode });
+        Use::ReadFiles
     }
 
     /// Keeps the rows of a version, and as many of the others as fit `total_max_bytes` with them.
     /// Without rows that fit, the version is not decoded again.
     pub(crate) fn keep(&self, version: &Version, rows: Option<&Rows>, total_max_bytes: usize) {
         let mut entries = self.0.lock();
-        let Some(entry) = entries.iter_mut().rfind(|it| it.version == *version) else { return };
+        let Some(entry) = entries.find(|it| it.version == *version) else { return };
         entry.next_use = match rows {
             Some(rows) if rows.len_bytes <= total_max_bytes => Use::ReadRows(rows.clone()),
             _ => Use::ReadFiles,
         };
-        while entries.iter().map(Entry::len_bytes).sum::<usize>() > total_max_bytes {
-            entries.remove(0);
+        while entries.entries().iter().map(Entry::len_bytes).sum::<usize>() > total_max_bytes {
+            entries.evict();
         }
     }
 
     /// Whether the rows of these files are kept.
     pub(crate) fn has_rows(&self, files: &[String]) -> bool {
         let has_rows = |entry: &Entry| matches!(entry.next_use, Use::ReadRows(_));
-        self.0.lock().iter().rev().any(|entry| entry.version.files == files && has_rows(entry))
+        self.0
+            .lock()
+            .entries()
+            .iter()
+            .rev()
+            .any(|entry| entry.version.files == files && has_rows(entry))
     }
 }
 
@@ -100,7 +103,11 @@ mod tests {
         let table =
             Arc::new(MemTable::try_new(Arc::clone(&schema), vec![vec![]]).expect("a table"));
         let read = |file: &str, len_bytes: usize| {
-            let version = Version { files: vec![file.to_string()], schema: Arc::clone(&schema) };
+            let version = Version {
+                table: file[..1].into(),
+                files: vec![file.to_string()],
+                schema: Arc::clone(&schema),
+            };
             match tables.begin_use(&version) {
                 Use::ReadFiles => "files",
                 Use::ReadRows(_) => "rows",
@@ -119,5 +126,7 @@ mod tests {
         assert!(tables.has_rows(&["a".to_string()]));
         assert_eq!([60; 3].map(|len| read("b", len)), ["files", "decoded", "rows"]);
         assert!(!tables.has_rows(&["a".to_string()]));
+        assert_eq!(read("b, changed", 1), "files");
+        assert!(!tables.has_rows(&["b".to_string()]));
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::{MemTable, TableProvider};
+use datafusion::common::TableReference;
 use datafusion::common::tree_node::Transformed;
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::logical_expr::{LogicalPlan, TableScan};
@@ -33,23 +34,25 @@ impl Planner<'_> {
     /// For the bound plan of a query whose result goes to its caller.
     pub(crate) async fn use_decoded_tables(&self, plan: LogicalPlan) -> Result<LogicalPlan> {
         let Some(snapshot) = self.catalog.snapshot() else { return Ok(plan) };
-        let mut stored: Vec<Arc<dyn TableProvider>> = Vec::new();
-        let has_shared_cte = any_node(&plan, |node| {
+        let mut stored: Vec<(TableReference, Arc<dyn TableProvider>)> = Vec::new();
+        let mut has_shared_cte = false;
+        any_node(&plan, |node| {
             if let LogicalPlan::TableScan(scan) = node
                 && let Some(table) = self.as_stored(scan)
-                && !stored.iter().any(|known| Arc::ptr_eq(known, &table))
+                && !stored.iter().any(|(_, known)| Arc::ptr_eq(known, &table))
             {
-                stored.push(table);
+                stored.push((scan.table_name.clone(), table));
             }
-            Ok(Marker::from_plan(node).is_some())
+            has_shared_cte |= Marker::from_plan(node).is_some();
+            Ok(has_shared_cte && !stored.is_empty())
         })?;
-        if has_shared_cte {
+        if has_shared_cte && !stored.is_empty() {
             // Replacing its scans would copy it for each reference.
             return direct::abandon().map(|()| plan);
         }
         let mut replacements = Vec::new();
-        for table in stored {
-            match self.find_rows(&table, &snapshot.catalog.decoded).await? {
+        for (name, table) in stored {
+            match self.find_rows(name, &table, &snapshot.catalog.decoded).await? {
                 Some(rows) => replacements.push((table, provider_as_source(rows))),
                 None => direct::abandon()?,
             }
@@ -70,6 +73,7 @@ impl Planner<'_> {
 
     async fn find_rows(
         &self,
+        name: TableReference,
         table: &Arc<dyn TableProvider>,
         decoded: &DecodedTables,
     ) -> Result<Option<Arc<MemTable>>> {
@@ -86,7 +90,7 @@ impl Planner<'_> {
         }
         let dataset = table.downcast_ref::<DatasetTable>().expect("a stored table").dataset();
         let files = dataset.files.iter().map(|file| file.source.name.clone());
-        let version = Version { files: files.collect(), schema: table.schema() };
+        let version = Version { table: name, files: files.collect(), schema: table.schema() };
         match decoded.begin_use(&version) {
             Use::ReadFiles => Ok(None),
             Use::ReadRows(rows) => Ok(Some(rows.table)),

@@ -21,7 +21,7 @@ use swath_sql::{complexity_limits, error_span, unsupported};
 use super::materialized_view::Refresh;
 use super::scope::{Scope, apply_scope};
 use crate::catalog::session_catalog::SessionCatalog;
-use crate::runtime::recent_texts::ParsedText;
+use crate::runtime::parse_cache::ParsedText;
 use crate::runtime::session_runtime::SessionRuntime;
 use crate::runtime::update_check::UpdateCheck;
 
@@ -132,7 +132,7 @@ impl Statement {
 
     /// Parses a text within the planning limit of a session.
     pub(crate) fn parse_all(sql: &str, runtime: &SessionRuntime) -> Result<Vec<Statement>> {
-        if let Some(ParsedText { text, parsed, token_count }) = runtime.recent_texts.find(sql) {
+        if let Some(ParsedText { text, parsed, token_count }) = runtime.parse_cache.find(sql) {
             return Ok(vec![Statement {
                 index: Some(0),
                 token_count,
@@ -143,7 +143,7 @@ impl Statement {
         if let [only] = &statements[..]
             && only.has_parameter_marks
         {
-            runtime.recent_texts.offer(&only.text, &only.parsed, only.token_count);
+            runtime.parse_cache.offer(&only.text, &only.parsed, only.token_count);
         }
         Ok(statements)
     }

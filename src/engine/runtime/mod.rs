@@ -14,11 +14,11 @@ pub(super) mod executor;
 pub(super) mod handle;
 pub(super) mod idle;
 pub(super) mod moment;
+pub(super) mod parse_cache;
 pub(super) mod planning_timeout;
 #[cfg(feature = "databases")]
 pub(super) mod postgres;
 pub(super) mod read_set;
-pub(super) mod recent_texts;
 pub(super) mod remote;
 #[cfg(feature = "cluster")]
 pub(super) mod remote_writes;

@@ -23,7 +23,7 @@ use swath_optimizer::plan_cache::PlanCache;
 
 use super::borrowed_state::{BorrowedState, SpareState};
 use super::config::{limit_sort_reservation, session_state};
-use super::recent_texts::RecentTexts;
+use super::parse_cache::ParseCache;
 use super::remote::Remote;
 use super::session_options::SessionOptions;
 use super::settings::Settings;
@@ -35,7 +35,7 @@ pub(crate) struct SessionRuntime {
     context: SessionContext,
     spare_state: SpareState,
     pub(crate) plan_cache: PlanCache,
-    pub(crate) recent_texts: RecentTexts,
+    pub(crate) parse_cache: ParseCache,
     engine: Arc<Inner>,
     options: SessionOptions,
     /// Those of the engine, with the secrets and attached databases of this session.
@@ -75,7 +75,7 @@ impl SessionRuntime {
             storage,
             spare_state: SpareState::default(),
             plan_cache: PlanCache::default(),
-            recent_texts: RecentTexts::default(),
+            parse_cache: ParseCache::default(),
             engine,
             options,
             lowered_memory: Mutex::default(),

@@ -28,6 +28,7 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
 use parking_lot::Mutex;
+use swath_common::lru_list::LruList;
 use swath_common::traverse::Traverse;
 use swath_functions::bounds::Bounds;
 use swath_functions::registry::is_linear;
@@ -48,9 +49,8 @@ const LITERAL_LEN_MAX_BYTES: usize = 1024;
 /// With more rows, a plan that does more than filter them is optimized with their statistics.
 const ROWS_WITHOUT_STATISTICS_MAX: usize = 100_000;
 
-/// The most recently used entry is the last.
 #[derive(Default)]
-pub struct PlanCache(Mutex<Vec<Entry>>);
+pub struct PlanCache(Mutex<LruList<Entry, PLANS_MAX>>);
 
 struct Entry {
     key: Key,
@@ -107,10 +107,7 @@ impl PlanCache {
     }
 
     fn find(&self, key: &Key) -> Option<Arc<LogicalPlan>> {
-        let mut entries = self.0.lock();
-        let position = entries.iter().rposition(|entry| entry.key == *key)?;
-        entries[position..].rotate_left(1);
-        entries.last().map(|entry| Arc::clone(&entry.optimized))
+        self.0.lock().find(|entry| entry.key == *key).map(|entry| Arc::clone(&entry.optimized))
     }
 
     fn add(&self, key: Key, passes: &Passes, state: &SessionState) -> Option<Arc<LogicalPlan>> {
@@ -120,11 +117,7 @@ impl PlanCache {
         let optimized = Arc::new(passes.optimize(state, key.template.clone()).ok()?);
         // A constant that gave a note when it was folded must give it each time.
         if count_notes() == note_count {
-            let mut entries = self.0.lock();
-            if entries.len() == PLANS_MAX {
-                entries.remove(0);
-            }
-            entries.push(Entry { key, optimized: Arc::clone(&optimized) });
+            self.0.lock().push(Entry { key, optimized: Arc::clone(&optimized) });
         }
         Some(optimized)
     }

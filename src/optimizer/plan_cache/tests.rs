@@ -38,7 +38,7 @@ impl Tester {
     }
 
     fn len(&self) -> usize {
-        self.cache.0.lock().len()
+        self.cache.0.lock().entries().len()
     }
 }
 
@@ -134,7 +134,7 @@ fn the_least_recently_used_plan_makes_room() {
         tester.is_new(&query(count));
     }
     assert_eq!(tester.len(), PLANS_MAX);
-    let oldest = || tester.cache.0.lock()[0].key.hash;
+    let oldest = || tester.cache.0.lock().entries()[0].key.hash;
     let before = oldest();
     tester.is_new(&query(1));
     assert_eq!(oldest(), before);

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use swath_common::lru_list::LruList;
 use swath_sql::parser::with_stack_for;
 use swath_sql::statement::Statement;
 
@@ -20,16 +21,14 @@ pub(crate) struct ParsedText {
     pub(crate) token_count: usize,
 }
 
-/// The most recently used entry is the last.
 #[derive(Default)]
-pub(crate) struct RecentTexts(Mutex<Vec<ParsedText>>);
+pub(crate) struct ParseCache(Mutex<LruList<ParsedText, COUNT_MAX>>);
 
-impl RecentTexts {
+impl ParseCache {
     pub(crate) fn find(&self, sql: &str) -> Option<ParsedText> {
         let mut entries = self.0.lock();
-        let position = entries.iter().rposition(|entry| *entry.text == *sql)?;
-        entries[position..].rotate_left(1);
-        entries.last().map(|entry| with_stack_for(entry.token_count, || entry.clone()))
+        let entry = entries.find(|entry| *entry.text == *sql)?;
+        Some(with_stack_for(entry.token_count, || entry.clone()))
     }
 
     /// Keeps a statement if it is a short query or change.
@@ -39,11 +38,35 @@ impl RecentTexts {
             return;
         }
         let parsed = with_stack_for(token_count, || parsed.clone());
-        let mut entries = self.0.lock();
-        if entries.len() == COUNT_MAX {
-            let oldest = entries.remove(0);
+        let entry = ParsedText { text: Arc::clone(text), parsed, token_count };
+        if let Some(oldest) = self.0.lock().push(entry) {
             with_stack_for(oldest.token_count, || drop(oldest));
         }
-        entries.push(ParsedText { text: Arc::clone(text), parsed, token_count });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use swath_sql::parser::parse_counted;
+
+    use super::*;
+
+    #[test]
+    fn only_short_queries_and_changes_are_kept() {
+        let long = format!("SELECT ?{}", ", 1".repeat(TOKENS_MAX));
+        let cache = ParseCache::default();
+        for (sql, is_kept) in [
+            ("SELECT ?", true),
+            ("DELETE FROM t WHERE a = $a", true),
+            ("CREATE VIEW v AS SELECT '?'", false),
+            (&long, false),
+        ] {
+            let (parsed, token_count) = parse_counted(sql).expect("it is valid").remove(0);
+            cache.offer(&sql.into(), &parsed, token_count);
+            assert_eq!(
+                cache.find(sql).map(|found| found.token_count),
+                is_kept.then_some(token_count)
+            );
+        }
     }
 }
