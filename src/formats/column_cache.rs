@@ -245,7 +245,8 @@ impl Column {
     fn dictionary_encode(&mut self) {
         for array in &mut self.arrays {
             let Some(codes) = Codes::compute(array, DISTINCT_STRINGS_MAX) else { return };
-            if self.memory.try_grow(codes.rows.inner().len()).is_ok() {
+            let len_bytes = codes.rows.inner().len() + codes.dictionary.get_array_memory_size();
+            if self.memory.try_grow(len_bytes).is_ok() {
                 *array = codes.attach(Arc::clone(array));
             }
         }

@@ -12,8 +12,7 @@
 //! The strings in nested columns are `Utf8`. Their codes are registered under the address of their
 //! bytes, which slices share, and are found only by [`cast_to_views`] and [`take_utf8_with_codes`].
 
-use std::collections::hash_map::Entry;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -22,9 +21,9 @@ use datafusion::arrow::buffer::{Buffer, NullBuffer, ScalarBuffer};
 use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
-use datafusion::common::hash_utils::RandomState;
 use parking_lot::RwLock;
 
+use crate::string_interner::StringInterner;
 use crate::string_view::array_from_valid_views;
 
 /// Shorter arrays are looked up about as fast row by row.
@@ -198,20 +197,11 @@ impl Codes {
     /// Computes codes for strings that have at most `distinct_max` values.
     pub fn compute(array: &ArrayRef, distinct_max: usize) -> Option<Codes> {
         let strings = array.as_string_view_opt()?;
-        let mut known: HashMap<Option<&str>, u32, RandomState> = HashMap::default();
-        let (mut firsts, mut rows) = (Vec::new(), Vec::with_capacity(strings.len()));
-        for (row, string) in (0..).zip(strings) {
-            rows.push(match known.entry(string) {
-                Entry::Occupied(code) => *code.get(),
-                Entry::Vacant(_) if firsts.len() == distinct_max => return None,
-                Entry::Vacant(entry) => {
-                    firsts.push(row);
-                    *entry.insert(firsts.len() as u32 - 1)
-                }
-            });
-        }
-        let dictionary = take(strings, &UInt32Array::from(firsts), None).ok()?;
-        Some(Codes { dictionary, rows: rows.into() })
+        let mut table = StringInterner::default();
+        let rows = ScalarBuffer::from(table.intern(strings).ok()?.to_vec());
+        table.finish();
+        (table.len() <= distinct_max)
+            .then(|| Codes { dictionary: Arc::clone(table.finished()), rows })
     }
 }
 

@@ -3,31 +3,29 @@
 //!
 //! Pattern matching and similar functions are far slower than a hash lookup. If few strings repeat,
 //! nothing is gained, and memoization is switched off for a while. Cheaper functions are memoized
-//! only by dictionary codes, which need no hashing.
+//! only by dictionary codes, which need no hashing. So are the functions that make strings of dates
+//! or integers, if those lie in a short range.
 
 use std::fmt;
-use std::hash::BuildHasher;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Weak};
 
-use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, RecordBatch, StringViewArray, UInt32Array,
-};
+use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, UInt32Array};
 use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
 use datafusion::common::Result;
-use datafusion::common::hash_utils::RandomState;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::logical_expr::{ColumnarValue, Operator, Volatility};
 use datafusion::physical_expr::expressions::{BinaryExpr, Column, LikeExpr, Literal};
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
-use parking_lot::Mutex;
 use swath_common::traverse::Traverse;
 use swath_common::values::dictionary_codes::Codes;
 use swath_functions::registry::{Property, has_property, is_built_in};
 
 use super::conjunction::ConjunctionExpr;
+use super::per_dictionary::{PerDictionary, is_dictionary_due};
+use super::range_codes::RangeCodes;
 use super::substring_search::SubstringSearchExpr;
 use super::with_fast_parts;
 use crate::remap_columns;
@@ -40,9 +38,6 @@ const SAMPLE_ROWS: usize = 1 << 15;
 const HIT_RATE_MIN: f64 = 0.2;
 /// The length of that pause.
 const PAUSE_ROWS: usize = 1 << 20;
-
-/// The number of dictionaries whose results are cached.
-const DICTIONARIES_MAX: usize = 256;
 
 /// Functions whose result can be huge for a value that a filter has removed.
 const SIZED_BY_ARGUMENT: [&str; 7] =
@@ -60,22 +55,9 @@ pub(crate) struct MemoizedExpr {
     column: usize,
     schema: SchemaRef,
     hit_rate: HitRate,
-    /// The dictionaries that the tasks are reading.
-    dictionaries: Mutex<Vec<DictionaryResults>>,
-}
-
-/// The results for the values of a dictionary.
-struct DictionaryResults {
-    dictionary: Weak<dyn Array>,
-    /// The rows that have referred to it; `None` if the expression fails on one of its values.
-    row_count: Option<usize>,
-    results: Option<ArrayRef>,
-}
-
-/// Whether to evaluate an expression on a dictionary that this many rows have referred to. Waiting
-/// for them bounds the loss if few more follow.
-pub(crate) fn is_dictionary_due(row_count: usize, value_count: usize) -> bool {
-    row_count * 4 >= value_count
+    ranges: RangeCodes,
+    /// The result for each value of a dictionary.
+    results: PerDictionary<ArrayRef>,
 }
 
 /// Measures whether memoization pays off. The tasks of a statement share the counts.
@@ -167,8 +149,7 @@ impl MemoizedExpr {
         &self.original
     }
 
-    /// `None` unless the expression depends on one string column alone and costs more than a
-    /// lookup.
+    /// `None` unless the expression depends on one column alone and costs more than a lookup.
     fn new(expr: &Arc<dyn PhysicalExpr>, schema: &SchemaRef) -> Result<Option<Self>> {
         let columns = collect_columns(expr);
         let mut columns = columns.iter().map(Column::index);
@@ -178,13 +159,17 @@ impl MemoizedExpr {
             || expr
                 .downcast_ref::<BinaryExpr>()
                 .is_some_and(|binary| matches!(binary.op(), Operator::And | Operator::Or));
-        let field = schema.fields().get(column);
-        let is_string = field.is_some_and(|field| *field.data_type() == DataType::Utf8View);
-        if !is_string || is_and_or && !SubstringSearchExpr::has_form(expr) {
+        let Some(field) = schema.fields().get(column) else { return Ok(None) };
+        if is_and_or && !SubstringSearchExpr::has_form(expr) {
             return Ok(None);
         }
-        let is_expensive = is_worth_hashing(expr);
-        if !is_expensive && !suits_dictionaries(expr, schema) {
+        let is_string = *field.data_type() == DataType::Utf8View;
+        let is_expensive = is_string && is_worth_hashing(expr);
+        let makes_strings = || {
+            RangeCodes::supports(field.data_type())
+                && expr.data_type(schema).is_ok_and(|it| it.is_string())
+        };
+        if !(is_expensive || (is_string || makes_strings()) && suits_dictionaries(expr, schema)) {
             return Ok(None);
         }
         let narrow_schema = Arc::new(schema.project(&[column])?);
@@ -196,52 +181,30 @@ impl MemoizedExpr {
             column,
             schema: narrow_schema,
             hit_rate: HitRate::default(),
-            dictionaries: Mutex::default(),
+            ranges: RangeCodes::default(),
+            results: PerDictionary::default(),
         }))
     }
 
     /// The result for each value of the dictionary, once it pays to compute them all.
     fn results_for(&self, codes: &Codes) -> Option<ArrayRef> {
-        let key = Arc::downgrade(&codes.dictionary);
-        let mut all = self.dictionaries.lock();
-        all.retain(|known| known.dictionary.strong_count() > 0);
-        let known = all
-            .iter()
-            .position(|known| known.dictionary.ptr_eq(&key))
-            .map(|at| all.swap_remove(at));
-        // Cached columns have a dictionary for each batch, and all of them stay alive.
-        all.truncate(DICTIONARIES_MAX);
-        drop(all);
-        let mut known = known.unwrap_or(DictionaryResults {
-            dictionary: key,
-            row_count: Some(0),
-            results: None,
-        });
-        known.row_count = known.row_count.map(|count| count + codes.rows.len());
         let value_count = codes.dictionary.len();
         let is_due = |count: usize| match self.is_expensive {
             true => is_dictionary_due(count, value_count),
             false => count >= 2 * value_count,
         };
-        if known.results.is_none() && known.row_count.is_some_and(is_due) {
-            let values =
-                RecordBatch::try_new(Arc::clone(&self.schema), vec![Arc::clone(&codes.dictionary)]);
-            let results = values.ok().and_then(|values| self.narrow.evaluate(&values).ok());
-            known.results = results.and_then(|results| results.into_array(value_count).ok());
-            known.row_count.take_if(|_| known.results.is_none());
-        }
-        let results = known.results.clone();
-        self.dictionaries.lock().insert(0, known);
-        results
+        self.results.get(codes, is_due, || self.evaluate_dictionary(codes).ok())
+    }
+
+    fn evaluate_dictionary(&self, Codes { dictionary, .. }: &Codes) -> Result<ArrayRef> {
+        let values = RecordBatch::try_new(Arc::clone(&self.schema), vec![Arc::clone(dictionary)])?;
+        self.narrow.evaluate(&values)?.into_array(dictionary.len())
     }
 }
 
 impl HitRate {
     /// Whether to memoize a batch of this size. During a pause, its rows count towards the pause.
     fn should_memoize(&self, row_count: usize) -> bool {
-        if row_count < ROWS_MIN {
-            return false;
-        }
         let pause = self.pause.load(Ordering::Relaxed);
         self.pause.store(pause.saturating_sub(row_count), Ordering::Relaxed);
         pause == 0
@@ -262,39 +225,6 @@ impl HitRate {
     }
 }
 
-/// Returns rows that include each distinct string at least once, and for each row of the column the
-/// index of its string among them.
-pub(super) fn deduplicate(strings: &StringViewArray) -> (Vec<u32>, Vec<u32>) {
-    let nulls = strings.nulls().filter(|nulls| nulls.null_count() > 0);
-    let hasher = RandomState::default();
-    let slot_count = (strings.len() * 2).next_power_of_two();
-    // Each slot has the index, plus one, of the last string with that hash; 0 if it is empty.
-    let mut slots = vec![0_u32; slot_count];
-    let (mut rows, mut indices) = (Vec::new(), Vec::with_capacity(strings.len()));
-    let mut null = None;
-    for (row, view) in strings.views().iter().enumerate() {
-        if nulls.is_some_and(|nulls| nulls.is_null(row)) {
-            indices.push(*null.get_or_insert_with(|| {
-                rows.push(row as u32);
-                rows.len() as u32 - 1
-            }));
-            continue;
-        }
-        let string = strings.value(row);
-        let slot = &mut slots[hasher.hash_one(string) as usize & (slot_count - 1)];
-        let known = rows.get((*slot as usize).wrapping_sub(1)).copied();
-        let is_hit = known.is_some_and(|known| {
-            strings.views()[known as usize] == *view || strings.value(known as usize) == string
-        });
-        if !is_hit {
-            rows.push(row as u32);
-            *slot = rows.len() as u32;
-        }
-        indices.push(*slot - 1);
-    }
-    (rows, indices)
-}
-
 impl fmt::Debug for MemoizedExpr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(&self.original, f)
@@ -309,33 +239,22 @@ impl PhysicalExpr for MemoizedExpr {
     }
 
     fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
-        if let Some(codes) = batch.columns().get(self.column).and_then(|column| Codes::find(column))
+        // DataFusion passes a batch without columns to test whether an expression depends on any.
+        let column = batch.columns().get(self.column).filter(|_| batch.num_rows() >= ROWS_MIN);
+        if let Some(codes) = column.and_then(|it| Codes::find(it).or_else(|| self.ranges.find(it)))
             && let Some(dictionary) = self.results_for(&codes)
         {
             return Ok(ColumnarValue::Array(Codes { dictionary, ..codes }.into_array()?));
         }
-        // DataFusion passes a batch without columns to test whether an expression depends on any.
-        let column = batch
-            .columns()
-            .get(self.column)
-            .filter(|_| self.is_expensive && self.hit_rate.should_memoize(batch.num_rows()));
-        let Some((column, strings)) =
-            column.and_then(|column| Some((column, column.as_string_view_opt()?)))
-        else {
+        let column =
+            column.filter(|_| self.is_expensive && self.hit_rate.should_memoize(batch.num_rows()));
+        let Some(codes) = column.and_then(|column| Codes::compute(column, usize::MAX)) else {
             return self.per_row.evaluate(batch);
         };
-        let (rows, indices) = deduplicate(strings);
-        self.hit_rate.record(indices.len(), rows.len());
-        let row_count = rows.len();
-        let distinct = take(column, &UInt32Array::from(rows), None)?;
-        let distinct = RecordBatch::try_new(Arc::clone(&self.schema), vec![distinct])?;
-        Ok(match self.narrow.evaluate(&distinct)? {
-            ColumnarValue::Array(values) => {
-                debug_assert_eq!(values.len(), row_count);
-                ColumnarValue::Array(take(&values, &UInt32Array::from(indices), None)?)
-            }
-            scalar => scalar,
-        })
+        // The dictionary has only values of these rows, so its errors are theirs.
+        self.hit_rate.record(codes.rows.len(), codes.dictionary.len());
+        let results = self.evaluate_dictionary(&codes)?;
+        Ok(ColumnarValue::Array(take(&results, &UInt32Array::new(codes.rows, None), None)?))
     }
 
     fn children(&self) -> Vec<&Arc<dyn PhysicalExpr>> {
@@ -357,7 +276,7 @@ impl PhysicalExpr for MemoizedExpr {
 
 #[cfg(test)]
 mod tests {
-    use datafusion::arrow::array::ArrayRef;
+    use datafusion::arrow::array::StringViewArray;
     use datafusion::arrow::datatypes::Field;
     use datafusion::common::ScalarValue;
     use datafusion::physical_expr::expressions::{binary, col, like, lit};
@@ -372,25 +291,6 @@ mod tests {
         ]);
         let rows = Arc::new((0..len as i64).collect::<datafusion::arrow::array::Int64Array>());
         RecordBatch::try_new(Arc::new(schema), vec![rows, strings]).expect("a batch")
-    }
-
-    #[test]
-    fn each_row_maps_to_an_equal_string() {
-        let strings = |row: usize| {
-            (!row.is_multiple_of(11)).then(|| format!("{} {}", row % 7, "long ".repeat(row % 5)))
-        };
-        for len in [0, 1, 64, 1000] {
-            let batch = batch(len, strings);
-            let column = batch.column(1).as_string_view();
-            let (rows, indices) = deduplicate(column);
-            assert_eq!(indices.len(), len);
-            assert!(rows.len() <= 40);
-            for (row, index) in indices.iter().enumerate() {
-                let first = rows[*index as usize] as usize;
-                assert_eq!(column.is_null(first), column.is_null(row));
-                assert_eq!(column.value(first), column.value(row));
-            }
-        }
     }
 
     #[test]

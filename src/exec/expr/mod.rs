@@ -11,6 +11,8 @@ mod greatest_least;
 mod kernel;
 mod labels;
 pub(crate) mod memoize;
+pub(crate) mod per_dictionary;
+mod range_codes;
 mod strings;
 mod subscript;
 mod substring_search;

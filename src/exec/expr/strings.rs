@@ -15,10 +15,10 @@ use datafusion::arrow::datatypes::{DataType, Schema};
 use datafusion::arrow::error::ArrowError;
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::expressions::{CastExpr, LikeExpr, Literal};
+use swath_common::values::dictionary_codes::Codes;
 use swath_common::values::display::scalar_text::{Scalars, TimestampStyle};
 
 use super::kernel::{Kernel, unary_kernel};
-use super::memoize::deduplicate;
 use crate::Expr;
 
 /// With fewer rows for each pattern, grouping the rows costs more than it saves.
@@ -73,21 +73,14 @@ fn match_by_pattern(
     patterns: &ArrayRef,
     compare: Like,
 ) -> Option<BooleanArray> {
-    let patterns = patterns.as_string_view_opt()?;
-    let (first_rows, groups) = deduplicate(patterns);
-    if first_rows.len() * ROWS_PER_PATTERN_MIN > groups.len() {
-        return None;
-    }
-    let mut rows_of_groups = vec![Vec::new(); first_rows.len()];
-    for (row, group) in (0_u32..).zip(groups) {
-        rows_of_groups[group as usize].push(row);
+    let codes = Codes::compute(patterns, patterns.len() / ROWS_PER_PATTERN_MIN)?;
+    let mut rows_of_patterns = vec![Vec::new(); codes.dictionary.len()];
+    for (row, code) in (0_u32..).zip(codes.rows.iter()) {
+        rows_of_patterns[*code as usize].push(row);
     }
     let mut matches = vec![false; patterns.len()];
-    for (first, rows) in first_rows.into_iter().zip(rows_of_groups) {
-        if patterns.is_null(first as usize) {
-            continue;
-        }
-        let pattern = StringViewArray::new_scalar(patterns.value(first as usize));
+    for (pattern, rows) in codes.dictionary.as_string_view().iter().zip(rows_of_patterns) {
+        let Some(pattern) = pattern.map(StringViewArray::new_scalar) else { continue };
         let rows = UInt32Array::from(rows);
         let found = compare(&take(strings, &rows, None).ok()?, &pattern).ok()?;
         for (row, is_match) in rows.values().iter().zip(found.values()) {

@@ -9,8 +9,8 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, UInt32Array};
 use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, internal_err};
+use swath_common::string_interner::StringInterner;
 use swath_common::values::dictionary_codes::cast_to_views;
-use swath_functions::aggregate::string_interner::StringInterner;
 
 use super::key_layout::{KeyColumn, Placement, compute_layout};
 use super::packed_table::PackedTable;

@@ -10,8 +10,8 @@ use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
 use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::Result;
+use swath_common::string_interner::StringInterner;
 use swath_common::values::dictionary_codes::Codes;
-use swath_functions::aggregate::string_interner::StringInterner;
 
 use super::perfect_hash::BitField;
 

@@ -4,17 +4,24 @@
 //! it is small. Equal codes then mean equal keys. Other keys are hashed, and rows with equal codes
 //! must still be compared.
 
-use datafusion::arrow::array::{Array, ArrayRef};
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::{NullEquality, Result, internal_err};
 use swath_common::cpu::with_best_instructions;
 use swath_common::parallel::fill_in_parallel;
+use swath_common::string_interner::StringInterner;
+use swath_common::values::dictionary_codes::{Codes, cast_to_views};
 
-use super::string_numbers::StringNumbers;
+use crate::expr::per_dictionary::{PerDictionary, is_dictionary_due};
 
 /// The code of a row that can match nothing.
 pub(super) const NO_CODE: u64 = u64::MAX;
+/// One thread numbers and copies the strings, so a larger build side is hashed instead.
+const NUMBERED_ROWS_MAX: usize = 1 << 15;
+const NUMBERED_LEN_MAX_BYTES: usize = 8 << 20;
 
 #[derive(Debug)]
 pub(super) enum KeyEncoder {
@@ -31,7 +38,47 @@ pub(super) enum Domain {
         min: i64,
         count: u64,
     },
-    Strings(Box<StringNumbers>),
+    Strings(Box<Strings>),
+}
+
+/// The strings of a build side. Probe rows with codes look up each value of their dictionary once.
+#[derive(Debug)]
+pub(super) struct Strings {
+    table: StringInterner,
+    numbers: PerDictionary<Arc<[u32]>>,
+}
+
+impl Strings {
+    /// `None` unless the column has strings, and is small.
+    fn new(column: &ArrayRef) -> Option<Self> {
+        if !column.data_type().is_string() || column.len() > NUMBERED_ROWS_MAX {
+            return None;
+        }
+        let strings = cast_to_views(column).ok()?;
+        let strings = strings.as_string_view();
+        if strings.total_buffer_bytes_used() > NUMBERED_LEN_MAX_BYTES {
+            return None;
+        }
+        let mut table = StringInterner::default();
+        table.intern(strings).ok()?;
+        Some(Strings { table, numbers: PerDictionary::default() })
+    }
+
+    /// Like [`StringInterner::find`].
+    fn find(&self, column: &ArrayRef) -> Result<Vec<u32>> {
+        let strings = cast_to_views(column)?;
+        if let Some(codes) = Codes::find(&strings)
+            && let Some(values) = codes.dictionary.as_string_view_opt()
+            && let Some(numbers) = self.numbers.get(
+                &codes,
+                |row_count| is_dictionary_due(row_count, values.len()),
+                || Some(self.table.find(values).into()),
+            )
+        {
+            return Ok(codes.rows.iter().map(|code| numbers[*code as usize]).collect());
+        }
+        Ok(self.table.find(strings.as_string_view()))
+    }
 }
 
 /// Evaluates `$body` with `$values` bound to the slice of a column that [`is_integer`] accepts.
@@ -70,7 +117,7 @@ impl Domain {
     /// `None` if the column cannot be packed. For integers, any order of the bits will do.
     fn new(column: &ArrayRef) -> Option<Self> {
         if !is_integer(column.data_type()) {
-            return StringNumbers::new(column).map(Box::new).map(Domain::Strings);
+            return Strings::new(column).map(Box::new).map(Domain::Strings);
         }
         let extend = |(min, max): (i64, i64), value: i64| (min.min(value), max.max(value));
         let (min, max) = with_integers!(column, values => match column.nulls() {
@@ -84,7 +131,7 @@ impl Domain {
     fn count(&self) -> u64 {
         match self {
             Domain::Integers { count, .. } => *count,
-            Domain::Strings(numbers) => numbers.count() as u64,
+            Domain::Strings(strings) => strings.table.len() as u64,
         }
     }
 
@@ -103,8 +150,8 @@ impl Domain {
                     }
                 });
             }
-            Domain::Strings(ref numbers) if column.data_type().is_string() => {
-                for (code, number) in codes.iter_mut().zip(numbers.find(column)?) {
+            Domain::Strings(ref strings) if column.data_type().is_string() => {
+                for (code, number) in codes.iter_mut().zip(strings.find(column)?) {
                     append(code, number.into());
                 }
             }
@@ -181,4 +228,35 @@ impl KeyEncoder {
 pub(super) fn scramble(code: u64) -> u64 {
     let product = u128::from(code ^ 0x243f_6a88_85a3_08d3).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     (product as u64 ^ (product >> 64) as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::array::StringViewArray;
+
+    use super::*;
+
+    fn strings(count: usize, distinct_count: usize) -> ArrayRef {
+        let string = |row: usize| (row % 11 != 3).then(|| "ab".repeat(row % distinct_count));
+        Arc::new((0..count).map(string).collect::<StringViewArray>())
+    }
+
+    #[test]
+    fn strings_have_the_same_codes_with_and_without_a_dictionary() -> Result<()> {
+        let encoder = KeyEncoder::new(&[strings(100, 9)], &[]);
+        assert!(encoder.is_exact());
+        let plain = strings(500, 14);
+        let expected = encoder.encode(std::slice::from_ref(&plain))?;
+        for (string, code) in plain.as_string_view().iter().zip(&expected) {
+            assert_eq!(*code != NO_CODE, string.is_some_and(|string| string.len() < 2 * 9));
+        }
+        let coded = Codes::compute(&plain, 15).expect("few values").into_array()?;
+        assert_eq!(encoder.encode(&[coded])?, expected);
+        Ok(())
+    }
+
+    #[test]
+    fn the_strings_of_a_large_build_side_are_hashed() {
+        assert!(!KeyEncoder::new(&[strings(NUMBERED_ROWS_MAX + 1, 3)], &[]).is_exact());
+    }
 }

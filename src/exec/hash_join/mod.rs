@@ -18,7 +18,6 @@ mod keys;
 mod probe;
 mod secondary;
 mod spill;
-mod string_numbers;
 mod task;
 #[cfg(test)]
 mod tests;

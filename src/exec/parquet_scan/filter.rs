@@ -18,8 +18,10 @@ use swath_common::selection::set_indices;
 use swath_formats::parquet::decode::{CodeSet, Decoded, Dictionary};
 
 use super::program::Program;
+use super::row_groups::RowGroupPart;
+use crate::expr::accelerate;
 use crate::expr::conjunction::{Cost, cost, holds};
-use crate::expr::{accelerate, memoize::is_dictionary_due};
+use crate::expr::per_dictionary::is_dictionary_due;
 use crate::hash_join::KeyFilterExpr;
 use crate::{Expr, column_indices, remap_columns};
 

@@ -32,7 +32,6 @@ pub(crate) mod quantile_disc;
 pub mod quantiles;
 pub mod statistical;
 pub(crate) mod string_agg;
-pub mod string_interner;
 pub mod sum;
 pub(crate) mod sum_wide;
 pub(crate) mod top_count;

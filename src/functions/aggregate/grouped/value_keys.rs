@@ -13,10 +13,10 @@ use datafusion::logical_expr::EmitTo;
 use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
 use datafusion::physical_plan::aggregates::order::GroupOrdering;
 use swath_common::comparison_key::{equality_key, key_rows, needs_equality_key, rows_as_binary};
+use swath_common::string_interner::StringInterner;
 
 use super::arrays::take_owned;
 use super::has_equal_bytes;
-use crate::aggregate::string_interner::StringInterner;
 
 /// Dictionaries are created for the first value.
 enum Encoding {

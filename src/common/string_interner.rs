@@ -1,5 +1,5 @@
-//! String interning: stores each distinct string of a group key or a DISTINCT argument once, and
-//! identifies it by an integer.
+//! String interning: stores each distinct string once, and identifies it by an integer. Aggregates,
+//! joins, memoized expressions and the dictionaries of Parquet files number their strings with it.
 
 use std::cell::Cell;
 use std::hash::BuildHasher;
@@ -11,13 +11,14 @@ use datafusion::arrow::buffer::Buffer;
 use datafusion::arrow::compute::take;
 use datafusion::common::{Result, exec_err};
 use datafusion::physical_plan::repartition::REPARTITION_RANDOM_STATE;
-use swath_common::cpu::prefetch;
-use swath_common::hash_index::{
+
+use crate::cpu::prefetch;
+use crate::hash_index::{
     Entries, HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
 };
-use swath_common::string_store::{NULL_VIEW, StringStore, prefetch_string};
-use swath_common::string_view::INLINE_LEN_MAX;
-use swath_common::values::dictionary_codes::Codes;
+use crate::string_store::{NULL_VIEW, StringStore, prefetch_string};
+use crate::string_view::INLINE_LEN_MAX;
+use crate::values::dictionary_codes::Codes;
 
 const INLINE_MAX: u32 = INLINE_LEN_MAX as u32;
 
@@ -170,6 +171,16 @@ impl Default for StringInterner {
     }
 }
 
+#[inline(always)]
+fn is_long(view: &u128) -> bool {
+    *view as u32 > INLINE_MAX
+}
+
+#[inline(always)]
+fn long_string(buffers: &[Buffer], view: u128) -> &[u8] {
+    &buffers[(view >> 64) as u32 as usize][(view >> 96) as usize..][..view as u32 as usize]
+}
+
 /// Whether two views agree in their length and inline bytes.
 #[inline]
 fn views_may_be_equal(one: u128, other: u128) -> bool {
@@ -194,6 +205,21 @@ fn translate(codes: &[u32], known: &[u32], numbers: &mut Vec<u32>) -> bool {
     !numbers.iter().fold(false, |any, number| any | (*number == UNUSED))
 }
 
+/// Whether a stored string is that of a row, which has this view.
+#[inline(always)]
+fn is_stored_as(
+    strings: &StringStore,
+    number: usize,
+    view: u128,
+    rows: &StringViewArray,
+    row: impl FnOnce() -> usize,
+) -> bool {
+    let stored = strings.views()[number];
+    views_may_be_equal(view, stored)
+        && (view as u32 <= INLINE_MAX
+            || strings.long_string(stored) == rows.value(row()).as_bytes())
+}
+
 /// The stored strings, and some views of an array; `row_of` gives the row of each.
 struct StringEntries<'a, F> {
     strings: &'a mut StringStore,
@@ -206,11 +232,7 @@ struct StringEntries<'a, F> {
 impl<F: Fn(usize) -> usize> Entries for StringEntries<'_, F> {
     #[inline(always)]
     fn matches(&self, number: usize, idx: usize) -> bool {
-        let (view, stored) = (self.views[idx], self.strings.views()[number]);
-        views_may_be_equal(view, stored)
-            && (view as u32 <= INLINE_MAX
-                || self.strings.long_string(stored)
-                    == self.rows.value((self.row_of)(idx)).as_bytes())
+        is_stored_as(self.strings, number, self.views[idx], self.rows, || (self.row_of)(idx))
     }
 
     #[inline(always)]
@@ -238,6 +260,12 @@ impl StringInterner {
     #[expect(clippy::len_without_is_empty, reason = "no caller needs it")]
     pub fn len(&self) -> usize {
         self.strings.views().len().max(self.finished.len())
+    }
+
+    /// The bytes of the string with a number, which must not be that of NULL.
+    #[inline]
+    pub fn bytes(&self, number: usize) -> &[u8] {
+        self.strings.bytes(number)
     }
 
     /// Reserves room for this many strings, if the table is empty.
@@ -366,13 +394,8 @@ impl StringInterner {
         row_of: impl Fn(usize) -> usize,
         numbers: &mut [u32; STRIDE],
     ) -> Result<()> {
-        let (mut hashes, mut are_short) = ([0; STRIDE], true);
-        for (hash, view) in hashes.iter_mut().zip(views) {
-            *hash = mix(mix(HASH_START, *view as u64), (*view >> u64::BITS) as u64);
-            are_short &= *view as u32 <= INLINE_MAX;
-            // The hash of a long string is replaced below.
-            self.slots.prefetch(if are_short { *hash } else { 0 });
-        }
+        let mut hashes = [0; STRIDE];
+        let are_short = self.hash_views(views, &mut hashes);
         let is_frozen = self.is_frozen;
         if are_short && !self.slots.prefers_candidates() {
             let entries =
@@ -380,13 +403,80 @@ impl StringInterner {
             let found = |idx: usize, number: u32| numbers[idx] = number;
             return self.slots.find_or_add(&hashes[..views.len()], 0..views.len(), entries, found);
         }
+        if !are_short {
+            self.hash_long_strings(rows, row_hashes, views, &row_of, &mut hashes);
+        }
+        self.find_candidates(rows, views, are_short, &hashes, numbers);
+        let mut selected = [0; STRIDE];
+        let is_missed = numbers[..views.len()].iter().map(|number| *number == UNKNOWN);
+        let missed = positions(is_missed, &mut selected).iter().copied().map(usize::from);
+        let entries = StringEntries { strings: &mut self.strings, rows, views, row_of, is_frozen };
+        let found = |idx: usize, number: u32| numbers[idx] = number;
+        self.slots.find_or_add(&hashes[..views.len()], missed, entries, found)
+    }
+
+    /// The number of each row's string, without adding any. It is [`UNKNOWN`] for NULL, and for a
+    /// string that the table lacks.
+    pub fn find(&self, rows: &StringViewArray) -> Vec<u32> {
+        if self.strings.views().is_empty() {
+            return vec![UNKNOWN; rows.len()];
+        }
+        let mut all = Vec::with_capacity(rows.len());
+        let (mut hashes, mut numbers) = ([0; STRIDE], [0; STRIDE]);
+        for views in rows.views().chunks(STRIDE) {
+            let start = all.len();
+            let row_of = |idx: usize| start.wrapping_add(idx);
+            let are_short = self.hash_views(views, &mut hashes);
+            if !are_short {
+                self.hash_long_strings(rows, &[], views, &row_of, &mut hashes);
+            }
+            if self.slots.exceeds_cache() {
+                self.find_candidates(rows, views, are_short, &hashes, &mut numbers);
+            } else {
+                numbers.fill(UNKNOWN);
+            }
+            all.extend(views.iter().zip(numbers).enumerate().map(|(idx, (view, number))| {
+                if number != UNKNOWN {
+                    return number;
+                }
+                let is_equal =
+                    |it: usize| is_stored_as(&self.strings, it, *view, rows, || row_of(idx));
+                self.slots.find(hashes[idx], is_equal).unwrap_or(UNKNOWN)
+            }));
+        }
+        if let Some(nulls) = rows.nulls() {
+            (!nulls.inner()).set_indices().for_each(|row| all[row] = UNKNOWN);
+        }
+        all
+    }
+
+    /// Hashes views, which suits short strings. Returns whether all are short.
+    #[inline(always)]
+    fn hash_views(&self, views: &[u128], hashes: &mut [u64; STRIDE]) -> bool {
+        let mut are_short = true;
+        for (hash, view) in hashes.iter_mut().zip(views) {
+            *hash = mix(mix(HASH_START, *view as u64), (*view >> u64::BITS) as u64);
+            are_short &= !is_long(view);
+            self.slots.prefetch(if are_short { *hash } else { 0 });
+        }
+        are_short
+    }
+
+    /// Replaces the hashes of the views of long strings by those of their bytes.
+    #[inline(always)]
+    fn hash_long_strings(
+        &self,
+        rows: &StringViewArray,
+        row_hashes: &[u32],
+        views: &[u128],
+        row_of: &impl Fn(usize) -> usize,
+        hashes: &mut [u64; STRIDE],
+    ) {
         let (buffers, mut selected) = (rows.data_buffers(), [0; STRIDE]);
-        let is_long = |view: &u128| *view as u32 > INLINE_MAX;
-        let string = |view: u128| {
-            &buffers[(view >> 64) as u32 as usize][(view >> 96) as usize..][..view as u32 as usize]
+        let hash_long = |view: u128| {
+            REPARTITION_RANDOM_STATE.random_state().hash_one(long_string(buffers, view))
         };
-        let hash_long = |view: u128| REPARTITION_RANDOM_STATE.random_state().hash_one(string(view));
-        if !are_short && !row_hashes.is_empty() {
+        if !row_hashes.is_empty() {
             for &idx in positions(views.iter().map(is_long), &mut selected) {
                 let idx = usize::from(idx);
                 hashes[idx] = u64::from(row_hashes[row_of(idx)]) << u32::BITS;
@@ -394,7 +484,7 @@ impl StringInterner {
                 self.slots.prefetch(hashes[idx]);
                 prefetch_string(buffers, views[idx]);
             }
-        } else if !are_short {
+        } else {
             for_each_prefetched(
                 positions(views.iter().map(is_long), &mut selected),
                 |row| prefetch_string(buffers, views[row]),
@@ -404,6 +494,19 @@ impl StringInterner {
                 },
             );
         }
+    }
+
+    /// The number of each view whose string is in the first slots of its hash, or else [`UNKNOWN`].
+    #[inline(always)]
+    fn find_candidates(
+        &self,
+        rows: &StringViewArray,
+        views: &[u128],
+        are_short: bool,
+        hashes: &[u64; STRIDE],
+        numbers: &mut [u32; STRIDE],
+    ) {
+        let (buffers, mut selected) = (rows.data_buffers(), [0; STRIDE]);
         self.slots.candidates(&hashes[..views.len()], numbers);
         let (numbers, known) = (&mut numbers[..views.len()], self.strings.views());
         numbers.iter().for_each(|number| prefetch(known, (*number as usize).saturating_sub(1)));
@@ -425,18 +528,13 @@ impl StringInterner {
                 |row| self.strings.prefetch(numbers[row].get() as usize),
                 |row| {
                     if self.strings.long_string(known[numbers[row].get() as usize])
-                        != string(views[row])
+                        != long_string(buffers, views[row])
                     {
                         numbers[row].set(UNKNOWN);
                     }
                 },
             );
         }
-        let missed = positions(numbers.iter().map(|number| *number == UNKNOWN), &mut selected);
-        let missed = missed.iter().copied().map(usize::from);
-        let entries = StringEntries { strings: &mut self.strings, rows, views, row_of, is_frozen };
-        let found = |idx: usize, number: u32| numbers[idx] = number;
-        self.slots.find_or_add(&hashes[..views.len()], missed, entries, found)
     }
 
     fn null(&mut self) -> Result<u32> {
@@ -467,5 +565,29 @@ impl StringInterner {
     /// All strings by number, once the table is complete.
     pub fn finished(&self) -> &ArrayRef {
         &self.finished
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashMap;
+
+    use super::*;
+
+    #[test]
+    fn find_agrees_with_a_hash_map_in_small_and_large_tables() -> Result<()> {
+        let string =
+            |row: usize| (row % 11 != 3).then(|| format!("{}{row}", "long".repeat(row % 5)));
+        let wanted: StringViewArray = (0..60_000).map(string).collect();
+        for count in [0, 1, 500, 25_000] {
+            let stored: StringViewArray = (0..count).map(|row| string(row * 2)).collect();
+            let mut table = StringInterner::default();
+            let numbers = table.intern(&stored)?.to_vec();
+            let known: HashMap<_, _> = stored.iter().zip(numbers).collect();
+            let expected = wanted.iter().map(|string| known.get(&Some(string?)).copied());
+            let expected = Vec::from_iter(expected.map(|number| number.unwrap_or(UNKNOWN)));
+            assert_eq!(table.find(&wanted), expected, "{count}");
+        }
+        Ok(())
     }
 }
