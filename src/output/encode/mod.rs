@@ -14,6 +14,7 @@ mod parallel_encoder;
 pub(super) mod parquet;
 pub(super) mod parquet_concat;
 mod parquet_dictionary;
+pub(super) mod parquet_flat;
 mod parquet_int96;
 mod parquet_intervals;
 pub(super) mod parquet_logical;

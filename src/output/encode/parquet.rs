@@ -33,10 +33,11 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::SchemaDescriptor;
 
 use super::parquet_dictionary::would_overflow;
+use super::parquet_flat::FlatEncoder;
 use super::parquet_int96;
 use super::parquet_intervals::{self, encode_intervals};
 use super::parquet_logical::LogicalColumns;
-use super::parquet_queue::Encoders;
+use super::parquet_queue::{Encoder, Encoders};
 use super::parquet_template::{ParquetTemplate, declare_chunk};
 use super::parquet_types::{storable_column, storable_type};
 use crate::format::RowWriter;
@@ -61,13 +62,12 @@ pub(crate) struct ParquetWriter<W: Write + Send> {
 /// A row group that is being encoded.
 struct Group {
     columns: Encoders,
-    pages: Vec<PageBuffers>,
     /// Includes the rows in the queue.
     row_count: usize,
 }
 
 /// The pages of a column in the order of encoding, as alternating headers and bodies.
-type PageBuffers = Arc<Mutex<Vec<Bytes>>>;
+pub(super) type PageBuffers = Arc<Mutex<Vec<Bytes>>>;
 
 impl<W: Write + Send> ParquetWriter<W> {
     /// Begins a file.
@@ -155,13 +155,21 @@ impl<W: Write + Send> ParquetWriter<W> {
         // Encoders take their properties from a file, so they get one that is discarded. It has no
         // annotations, with which they would truncate the bounds of JSON within a character.
         let root = self.leaves.root_schema_ptr();
-        let file = SerializedFileWriter::new(io::sink(), root, Arc::new(properties.build()))?;
+        let properties = Arc::new(properties.build());
+        let file = SerializedFileWriter::new(io::sink(), root, Arc::clone(&properties))?;
         let pages = Arc::new(Pages::default());
         let columns = ArrowRowGroupWriterFactory::new(&file, Arc::clone(&self.schema))
             .with_page_store_factory(Arc::clone(&pages) as _)
             .create_column_writers(self.group_count)?;
-        let columns = Encoders::new(columns, self.thread_count);
-        Ok(Group { columns, pages: pages.take(), row_count: 0 })
+        let choose = |(idx, (general, pages))| {
+            let field = self.schema.field(self.leaves.get_column_root_idx(idx));
+            match FlatEncoder::new(field.data_type(), &self.leaves.column(idx), &properties) {
+                Some(flat) => Encoder::Flat(Box::new(flat)),
+                None => Encoder::General(Box::new(general), pages),
+            }
+        };
+        let columns = columns.into_iter().zip(pages.take()).enumerate().map(choose).collect();
+        Ok(Group { columns: Encoders::new(columns, self.thread_count), row_count: 0 })
     }
 
     /// Encodes as many rows as the group has room for; returns how many.
@@ -212,10 +220,8 @@ impl<W: Write + Send> ParquetWriter<W> {
         let chunks = group.columns.close()?;
         let declared = self.file.schema_descr().columns().to_vec();
         let mut written = self.file.next_row_group()?;
-        for ((chunk, buffers), leaf) in chunks.into_iter().zip(group.pages).zip(declared) {
-            let close = declare_chunk(chunk, leaf)?;
-            let buffers = std::mem::take(&mut *buffers.lock());
-            let (pages, close) = with_checksums(buffers, close)?;
+        for ((buffers, close), leaf) in chunks.into_iter().zip(declared) {
+            let (pages, close) = with_checksums(buffers, declare_chunk(close, leaf)?)?;
             written.append_column(&pages, close)?;
         }
         written.close()?;

@@ -8,6 +8,7 @@ use std::cmp::Reverse;
 use std::io;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::arrow::datatypes::FieldRef;
 use parking_lot::Mutex;
@@ -16,6 +17,8 @@ use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::{ParquetError, Result};
 use swath_common::parallel::in_parallel;
 
+use super::parquet::PageBuffers;
+use super::parquet_flat::FlatEncoder;
 use crate::partition::buffer::unshared_len_bytes;
 use crate::workers::Workers;
 
@@ -27,12 +30,54 @@ const QUEUE_LEN_MAX_BYTES: usize = 12 << 20;
 /// The limit for a writer with one thread, which may be one of many.
 const SERIAL_QUEUE_LEN_MAX_BYTES: usize = 1 << 20;
 
+/// The encoder of a leaf column.
+pub(super) enum Encoder {
+    Flat(Box<FlatEncoder>),
+    /// That of the `parquet` crate, and where it puts its pages.
+    General(Box<ArrowColumnWriter>, PageBuffers),
+}
+
+/// The header and the body of each page of a column chunk, and its metadata.
+type EncodedChunk = (Vec<Bytes>, ColumnCloseResult);
+
+impl Encoder {
+    fn len_bytes(&self) -> usize {
+        match self {
+            Encoder::Flat(encoder) => encoder.len_bytes(),
+            Encoder::General(encoder, _) => encoder.get_estimated_total_bytes(),
+        }
+    }
+
+    fn write(&mut self, leaf: &Leaf) -> Result<()> {
+        match (self, leaf) {
+            (Encoder::Flat(encoder), Leaf::Flat(_, array)) => encoder.write(array),
+            (Encoder::Flat(_), Leaf::Nested(_)) => {
+                Err(ParquetError::General("a nested column has the encoder of a flat one".into()))
+            }
+            (Encoder::General(encoder, _), Leaf::Nested(leaf)) => encoder.write(leaf),
+            (Encoder::General(encoder, _), Leaf::Flat(field, array)) => {
+                compute_leaves(field, array)?.iter().try_for_each(|leaf| encoder.write(leaf))
+            }
+        }
+    }
+
+    fn close(self) -> Result<EncodedChunk> {
+        match self {
+            Encoder::Flat(encoder) => encoder.close(),
+            Encoder::General(encoder, pages) => {
+                let close = encoder.close()?.close().clone();
+                Ok((std::mem::take(&mut *pages.lock()), close))
+            }
+        }
+    }
+}
+
 /// The encoders of the leaf columns of a row group.
 pub(super) struct Encoders {
     pub(super) queue: Queue,
     /// Empty while the background has them.
-    columns: Vec<ArrowColumnWriter>,
-    background: Workers<Result<Vec<ArrowColumnWriter>>>,
+    columns: Vec<Encoder>,
+    background: Workers<Result<Vec<Encoder>>>,
     /// The size of what the background has, from when it started. So the boundaries of row groups
     /// do not depend on its progress.
     background_len_bytes: usize,
@@ -40,14 +85,14 @@ pub(super) struct Encoders {
 }
 
 impl Encoders {
-    pub(super) fn new(columns: Vec<ArrowColumnWriter>, thread_count: usize) -> Self {
+    pub(super) fn new(columns: Vec<Encoder>, thread_count: usize) -> Self {
         let (queue, background) = (Queue::default(), Workers::new(1));
         Encoders { queue, columns, background, background_len_bytes: 0, thread_count }
     }
 
     /// The estimated size of the row group. It is too high while rows are not encoded.
     pub(super) fn len_bytes(&self) -> usize {
-        let encoded = self.columns.iter().map(ArrowColumnWriter::get_estimated_total_bytes);
+        let encoded = self.columns.iter().map(Encoder::len_bytes);
         encoded.sum::<usize>() + self.background_len_bytes + self.queue.len_bytes
     }
 
@@ -75,10 +120,9 @@ impl Encoders {
     }
 
     /// Encodes all rows, and ends the column chunks.
-    pub(super) fn close(mut self) -> io::Result<Vec<ColumnCloseResult>> {
+    pub(super) fn close(mut self) -> io::Result<Vec<EncodedChunk>> {
         self.wait()?;
-        let close = |column: ArrowColumnWriter| column.close().map(|chunk| chunk.close().clone());
-        Ok(self.queue.encode(self.columns, self.thread_count, close)?)
+        Ok(self.queue.encode(self.columns, self.thread_count, Encoder::close)?)
     }
 
     fn wait(&mut self) -> io::Result<()> {
@@ -123,24 +167,19 @@ impl Queue {
     /// Writes the values to the encoders of the leaf columns, and passes each encoder to `finish`.
     fn encode<T: Send>(
         self,
-        columns: Vec<ArrowColumnWriter>,
+        columns: Vec<Encoder>,
         thread_count: usize,
-        finish: fn(ArrowColumnWriter) -> Result<T>,
+        finish: fn(Encoder) -> Result<T>,
     ) -> Result<Vec<T>> {
         let Queue { leaves, value_count, .. } = self;
         // The largest columns go first, so that the threads end at about the same time.
         let mut order: Vec<usize> = (0..columns.len()).collect();
-        order.sort_by_key(|idx| Reverse(columns[*idx].get_estimated_total_bytes()));
+        order.sort_by_key(|idx| Reverse(columns[*idx].len_bytes()));
         let columns: Vec<_> = columns.into_iter().map(|column| Mutex::new(Some(column))).collect();
         let write = |idx: usize| -> Result<T> {
             let mut column = columns[idx].lock().take().expect("each column is written once");
             for batch in leaves.chunks_exact(columns.len()) {
-                match &batch[idx] {
-                    Leaf::Nested(leaf) => column.write(leaf)?,
-                    Leaf::Flat(field, array) => {
-                        compute_leaves(field, array)?.iter().try_for_each(|it| column.write(it))?;
-                    }
-                }
+                column.write(&batch[idx])?;
             }
             finish(column)
         };

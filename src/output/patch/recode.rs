@@ -8,27 +8,26 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use datafusion::arrow::buffer::NullBuffer;
 use datafusion::common::hash_utils::RandomState;
-use parquet::basic::{Compression, Encoding, PageType, Type as PhysicalType};
+use parquet::basic::{Encoding, PageType, Type as PhysicalType};
 use parquet::column::page::{CompressedPage, Page, PageWriteSpec, PageWriter};
 use parquet::column::writer::{ColumnCloseResult, ColumnWriterImpl};
 use parquet::data_type::DataType;
 use parquet::errors::Result;
-use parquet::file::metadata::{ColumnChunkMetaData, OffsetIndexBuilder, PageEncodingStats};
 use swath_formats::parquet::decode::read_hybrid;
 
 use super::splice::{Action, OldValues, Splice};
 use crate::encode::parquet::{Chunk, with_checksums};
-use crate::encode::parquet_concat::{PageCollector, open_pages};
+use crate::encode::parquet_concat::open_pages;
+use crate::encode::parquet_flat::chunk::ChunkBuilder;
+use crate::encode::parquet_flat::hybrid::{write_codes, write_levels};
 
 const NULL: u32 = u32::MAX;
 /// The codes of a whole chunk are in memory.
 pub(super) const ROWS_MAX: usize = 1 << 21;
 const DICTIONARY_MAX_BYTES: usize = 2 << 20;
 const PAGE_ROWS: usize = 20_000;
-/// The values of a bit-packed run. Some readers expect its header to be one byte.
-const PACKED_MAX: usize = 63 * 8;
-const REPEATED_MIN: usize = 16;
 
 /// The new chunk; `None` if the stored one has to be decoded, which also reports any damage.
 pub(super) fn recode<T: DataType>(
@@ -90,7 +89,6 @@ fn splice_codes(splice: &Splice<'_>) -> Option<(Vec<Bytes>, Vec<u32>)> {
 
 /// The dictionary and the codes of the stored chunk.
 fn read_codes(splice: &Splice<'_>) -> Option<(Vec<Bytes>, Vec<u32>)> {
-    use Compression::{SNAPPY, UNCOMPRESSED, ZSTD};
     let OldValues::Stored(chunk, bytes) = &splice.old else { return None };
     let (leaf, row_count) = (splice.leaf, splice.row_count());
     let is_eligible = leaf.max_rep_level() == 0
@@ -99,7 +97,7 @@ fn read_codes(splice: &Splice<'_>) -> Option<(Vec<Bytes>, Vec<u32>)> {
         && row_count <= ROWS_MAX
         && splice.new.rows.values.len() <= row_count / 2
         && splice.properties.dictionary_enabled(leaf.path())
-        && matches!(chunk.compression(), SNAPPY | UNCOMPRESSED | ZSTD(_));
+        && ChunkBuilder::supports(chunk.compression());
     let mut pages = is_eligible.then(|| open_pages(chunk, bytes, row_count))?.ok()?;
     let Page::DictionaryPage { mut buf, num_values, .. } = pages.next()?.ok()? else { return None };
     let values = (0..num_values).map(|_| match leaf.physical_type() {
@@ -151,114 +149,34 @@ pub(super) fn split_prefixed(bytes: &mut Bytes) -> Option<Bytes> {
     split_off(bytes, len as usize)
 }
 
-/// `close` describes a chunk with the same distinct values and number of NULLs.
+/// `described` is a chunk with the same distinct values and number of NULLs.
 fn write_chunk(
     dictionary: CompressedPage,
     codes: &[u32],
-    mut close: ColumnCloseResult,
+    described: ColumnCloseResult,
 ) -> Result<(Chunk, ColumnCloseResult)> {
-    let (leaf, codec) = (close.metadata.column_descr_ptr(), close.metadata.compression());
-    let width = (dictionary.num_values() - 1).max(1).ilog2() + 1;
-    let (mut pages, mut index) = (Vec::new(), OffsetIndexBuilder::new());
-    let mut len_bytes = PageCollector(&mut pages).write_page(dictionary)?.uncompressed_size;
-    for codes in codes.chunks(PAGE_ROWS) {
-        let body = encode_page(codes, width, leaf.max_def_level() > 0);
-        let len = body.len();
-        let buf = match codec {
-            Compression::SNAPPY => snap::raw::Encoder::new().compress_vec(&body)?,
-            Compression::ZSTD(level) => zstd::bulk::compress(&body, level.compression_level())?,
-            _ => body,
-        };
-        let page = Page::DataPage {
-            buf: buf.into(),
-            num_values: codes.len() as u32,
-            encoding: Encoding::RLE_DICTIONARY,
-            def_level_encoding: Encoding::RLE,
-            rep_level_encoding: Encoding::RLE,
-            statistics: None,
-        };
-        len_bytes +=
-            PageCollector(&mut pages).write_page(CompressedPage::new(page, len))?.uncompressed_size;
-        index.append_row_count(codes.len() as i64);
-        // `with_checksums` sets the positions.
-        index.append_offset_and_size(0, 0);
-    }
-    let count = codes.len().div_ceil(PAGE_ROWS) as i32;
-    let mut metadata = ColumnChunkMetaData::builder(leaf)
-        .set_compression(codec)
-        .set_encodings(vec![Encoding::PLAIN, Encoding::RLE, Encoding::RLE_DICTIONARY])
-        .set_page_encoding_stats(vec![
-            PageEncodingStats {
-                page_type: PageType::DICTIONARY_PAGE,
-                encoding: Encoding::PLAIN,
-                count: 1,
-            },
-            PageEncodingStats {
-                page_type: PageType::DATA_PAGE,
-                encoding: Encoding::RLE_DICTIONARY,
-                count,
-            },
-        ])
-        .set_num_values(codes.len() as i64)
-        .set_total_uncompressed_size(len_bytes as i64);
-    if let Some(statistics) = close.metadata.statistics() {
-        metadata = metadata.set_statistics(statistics.clone());
-    }
-    (close.metadata, close.rows_written) = (metadata.build()?, codes.len() as u64);
-    (close.column_index, close.offset_index) = (None, Some(index.build()));
-    with_checksums(pages, close)
-}
-
-fn encode_page(codes: &[u32], width: u32, is_optional: bool) -> Vec<u8> {
-    let mut body = Vec::new();
-    if is_optional {
-        let levels: Vec<u32> = codes.iter().map(|code| u32::from(*code != NULL)).collect();
-        let levels = encode_hybrid(&levels, 1);
-        body.extend((levels.len() as u32).to_le_bytes().into_iter().chain(levels));
-    }
-    let mut codes = codes.to_vec();
-    codes.retain(|code| *code != NULL);
-    body.push(width as u8);
-    body.extend(encode_hybrid(&codes, width));
-    body
-}
-
-/// The hybrid of run-length encoding and bit packing.
-fn encode_hybrid(mut values: &[u32], width: u32) -> Vec<u8> {
-    let repeats = |values: &[u32]| values.iter().take_while(|it| **it == values[0]).count();
-    let starts_run =
-        |values: &[u32]| values.get(..REPEATED_MIN).is_some_and(|it| repeats(it) == it.len());
-    let mut out = Vec::new();
-    while !values.is_empty() {
-        let count;
-        if starts_run(values) {
-            count = repeats(values);
-            let mut header = count << 1;
-            while header >= 0x80 {
-                out.push(header as u8 | 0x80);
-                header >>= 7;
-            }
-            out.push(header as u8);
-            out.extend(&values[0].to_le_bytes()[..width.div_ceil(8) as usize]);
-        } else {
-            let most = values.len().min(PACKED_MAX);
-            count = (8..most).step_by(8).find(|at| starts_run(&values[*at..])).unwrap_or(most);
-            out.push((count.div_ceil(8) << 1 | 1) as u8);
-            let end = out.len() + count.div_ceil(8) * width as usize;
-            let (mut word, mut bits) = (0_u64, 0);
-            for value in &values[..count] {
-                (word, bits) = (word | u64::from(*value) << bits, bits + width);
-                if bits >= u32::BITS {
-                    out.extend((word as u32).to_le_bytes());
-                    (word, bits) = (word >> u32::BITS, bits - u32::BITS);
-                }
-            }
-            out.extend(word.to_le_bytes());
-            out.resize(end, 0);
+    let leaf = described.metadata.column_descr_ptr();
+    let value_count = dictionary.num_values() as usize;
+    let mut chunk = ChunkBuilder::new(Arc::clone(&leaf), described.metadata.compression());
+    chunk.add_page(dictionary)?;
+    for rows in codes.chunks(PAGE_ROWS) {
+        let mut body = Vec::new();
+        if leaf.max_def_level() > 0 {
+            let nulls = NullBuffer::from_iter(rows.iter().map(|code| *code != NULL));
+            write_levels(Some(&nulls), rows.len(), &mut body);
         }
-        values = &values[count..];
+        let mut codes = rows.to_vec();
+        codes.retain(|code| *code != NULL);
+        write_codes(&codes, value_count, &mut body);
+        chunk.add_data_page(&body, Encoding::RLE_DICTIONARY, rows.len(), None)?;
     }
-    out
+    let (pages, mut close) = chunk.finish()?;
+    if let Some(statistics) = described.metadata.statistics() {
+        close.metadata =
+            close.metadata.into_builder().set_statistics(statistics.clone()).build()?;
+    }
+    close.bloom_filter = described.bloom_filter;
+    with_checksums(pages, close)
 }
 
 /// Keeps the dictionary page of a chunk, and drops the others.
@@ -275,29 +193,5 @@ impl PageWriter for DictionaryCollector<'_> {
 
     fn close(&mut self) -> Result<()> {
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use rand::rngs::StdRng;
-    use rand::{RngExt, SeedableRng};
-
-    use super::*;
-
-    #[test]
-    fn encoded_values_read_back() {
-        let mut random = StdRng::seed_from_u64(1);
-        for width in 1..=20 {
-            for run_max in [1, 20, 300] {
-                let mut values = Vec::new();
-                while values.len() < 1200 + width as usize {
-                    let len = values.len() + random.random_range(1..=run_max);
-                    values.resize(len, random.random_range(0..1_u32 << width));
-                }
-                let bytes = encode_hybrid(&values, width);
-                assert_eq!(read_hybrid(&bytes, width as u8, values.len()), Some(values));
-            }
-        }
     }
 }
