@@ -15,12 +15,14 @@ use datafusion::arrow::compute::concat_batches;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::{Result, internal_err};
 use datafusion::execution::SendableRecordBatchStream;
-use datafusion::physical_plan::metrics::BaselineMetrics;
+use datafusion::physical_plan::metrics::{BaselineMetrics, Time};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
+use swath_common::parallel::map_in_parallel;
 
 use super::deferred_rows::{DeferredRows, assign_buckets};
+use super::few_groups;
 use super::input::Input;
 use super::partitioning::{HashPartitions, chunks, ranges};
 use super::rows::Rows;
@@ -58,6 +60,8 @@ pub(super) struct Aggregation {
     shared: Mutex<Option<Arc<SharedTables>>>,
     /// The local tables that were handed over.
     pub(super) partial_states: Mutex<Vec<Arc<PartialStates>>>,
+    /// Those that stay whole for as long as all have [`few_groups`].
+    whole_tables: Mutex<Vec<Table>>,
     /// Set when a reservation fails, and never cleared. All groups then go through spill files.
     is_spilling: AtomicBool,
     spilled: Mutex<Option<SpillWriter>>,
@@ -76,6 +80,8 @@ pub(super) struct PartialStates {
 pub(super) enum FinalInput {
     /// The groups are in these partial states and in the shared tables.
     InMemory(Vec<Arc<PartialStates>>),
+    /// The results of all groups, and the indices of those of each output partition.
+    Merged(Arc<FinishedGroups>, Vec<UInt32Array>),
     /// All groups were spilled. Each output partition takes its hash partitions from here.
     OnDisk(Vec<Mutex<Vec<spill::SpilledPartition>>>),
 }
@@ -95,6 +101,7 @@ impl Aggregation {
             count_bound: top_counts.filter(|_| !is_spilling).map(CountBound::new),
             shared: Mutex::default(),
             partial_states: Mutex::default(),
+            whole_tables: Mutex::default(),
             is_spilling: AtomicBool::new(is_spilling),
             spilled: Mutex::new(None),
         }
@@ -163,8 +170,35 @@ impl Aggregation {
     ) -> Result<()> {
         let input = self.evaluate_input(input);
         let table = self.aggregate_input(input_partition, input, &metrics).await?;
-        metrics.record_output(self.hand_over(table)?);
+        let count = table.groups.len();
+        if count > 0
+            && self.has_only_local_tables()
+            && few_groups::suits(&self.context.spec, &table, self.output_count)
+        {
+            self.whole_tables.lock().push(table);
+        } else {
+            self.hand_over(table)?;
+        }
+        metrics.record_output(count);
         Ok(())
+    }
+
+    fn has_only_local_tables(&self) -> bool {
+        !self.is_spilling() && self.shared.lock().is_none()
+    }
+
+    /// Merges the tables that stayed whole, if they have all groups. Otherwise hands them over.
+    fn merge_whole_tables(&self) -> Result<Option<FinalInput>> {
+        let (tables, output_count) =
+            (std::mem::take(&mut *self.whole_tables.lock()), self.output_count);
+        if tables.is_empty() || !self.has_only_local_tables() {
+            let counts = map_in_parallel(tables, output_count, |table| self.hand_over(table));
+            return counts.into_iter().try_for_each(|count| count.map(drop)).map(|()| None);
+        }
+        let groups = few_groups::merge(&self.context.spec, tables, output_count)?;
+        let outputs = HashPartitions { output_count, per_output: 1, level: 0 };
+        let indices = outputs.split_indices(&groups.hashes(&self.context.spec)?);
+        Ok(Some(FinalInput::Merged(Arc::new(groups), indices)))
     }
 
     /// Runs both phases, for an aggregation with one input partition and one output partition.
@@ -176,13 +210,12 @@ impl Aggregation {
     ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
         let input = self.evaluate_input(input);
         let table = self.aggregate_input(0, input, &metrics.intermediate()).await?;
-        let has_all_groups = !self.is_spilling() && self.shared.lock().is_none();
-        let batches = if has_all_groups {
+        let batches = if self.has_only_local_tables() {
             table.into_results(&schema, self.context.batch_size)?
         } else {
             self.hand_over(table)?;
-            self.aggregate_deferred(metrics.elapsed_compute()).await?;
-            self.finalize_output(&self.finish_input()?, 0, &schema)?
+            let input = self.finish_input(metrics.elapsed_compute()).await?;
+            self.finalize_output(&input, 0, &schema)?
         };
         let batches = self.drop_incomplete_groups(batches);
         Ok(batches.inspect_ok(move |batch| metrics.record_output(batch.num_rows())).boxed())
@@ -265,6 +298,10 @@ impl Aggregation {
     /// Spills the partial states and the shared tables. Input partitions that have not yet noticed
     /// the memory pressure may add more, so [`Self::finish_input`] calls this again.
     pub(super) fn spill_shared(&self) -> Result<()> {
+        let whole_tables = std::mem::take(&mut *self.whole_tables.lock());
+        for mut table in whole_tables {
+            self.spill(&mut table)?;
+        }
         for states in self.take_partial_states() {
             self.write_spill(|writer| writer.write_states(&states.groups, &self.context))?;
         }
@@ -286,7 +323,13 @@ impl Aggregation {
     }
 
     /// Ends the first phase. All input partitions must have ended.
-    pub(super) fn finish_input(&self) -> Result<FinalInput> {
+    pub(super) async fn finish_input(self: &Arc<Self>, time: &Time) -> Result<FinalInput> {
+        let timer = time.timer();
+        if let Some(merged) = self.merge_whole_tables()? {
+            return Ok(merged);
+        }
+        timer.done();
+        self.aggregate_deferred(time).await?;
         if !self.is_spilling() {
             return Ok(FinalInput::InMemory(self.take_partial_states()));
         }
@@ -385,6 +428,14 @@ impl Aggregation {
         let (context, batch_size) = (Arc::clone(&self.context), self.context.batch_size);
         let partial_states = match input {
             FinalInput::InMemory(partial_states) => partial_states.clone(),
+            FinalInput::Merged(groups, indices) => {
+                let (groups, schema) = (Arc::clone(groups), Arc::clone(schema));
+                let parts = Vec::from_iter(chunks(&indices[output], batch_size));
+                let gather = move |part| {
+                    Ok(RecordBatch::try_new(Arc::clone(&schema), groups.gather(&part)?)?)
+                };
+                return Ok(futures::stream::iter(parts).map(gather).boxed());
+            }
             FinalInput::OnDisk(partitions) => {
                 let mut partitions = partitions[output].lock();
                 return Ok(spill::read_results(

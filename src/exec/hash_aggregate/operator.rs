@@ -244,8 +244,7 @@ impl HashAggregateExec {
             for task in tasks {
                 shared_subplan::finished(task).await?;
             }
-            shared_aggregation.aggregate_deferred(&time).await?;
-            shared_aggregation.finish_input().map(Arc::new)
+            shared_aggregation.finish_input(&time).await.map(Arc::new)
         };
         let input_result = input_result.map_err(Arc::new).boxed().shared();
         Ok(Execution { aggregation, input_result })

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::logical_expr::utils::AggregateOrderSensitivity;
+use datafusion::physical_expr::Partitioning;
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::repartition::RepartitionExec;
@@ -87,26 +88,14 @@ fn replace_both_phases(aggregate: &AggregateExec) -> Result<Option<Plan>> {
             let Some(exchange) = aggregate.input().downcast_ref::<RepartitionExec>() else {
                 return Ok(None);
             };
-            let Some(partial) = as_aggregate(exchange.input()) else {
-                return Ok(None);
-            };
-            let is_pair = *partial.mode() == AggregateMode::Partial && !exchange.preserve_order();
-            if !is_pair || !supports_shared_tables(partial) || !has_no_order_or_limit(aggregate) {
+            if exchange.preserve_order() {
                 return Ok(None);
             }
-            let exchange = Some(exchange.partitioning().clone());
-            let phases = Phases::new(aggregate.clone(), partial.clone(), exchange);
-            Ok(phases.map(HashAggregateExec::new_plan))
+            Ok(replace_pair(aggregate, exchange.input(), Some(exchange.partitioning().clone())))
         }
         // A barrier has kept the rules from combining the phases of one partition.
         AggregateMode::Final if aggregate.input().is::<PropertyBarrierExec>() => {
-            let Some(partial) = as_aggregate(aggregate.input()) else { return Ok(None) };
-            let is_pair = *partial.mode() == AggregateMode::Partial;
-            if !is_pair || !supports_shared_tables(partial) || !has_no_order_or_limit(aggregate) {
-                return Ok(None);
-            }
-            let phases = Phases::new(aggregate.clone(), partial.clone(), None);
-            Ok(phases.map(HashAggregateExec::new_plan))
+            Ok(replace_pair(aggregate, aggregate.input(), None))
         }
         AggregateMode::Single | AggregateMode::SinglePartitioned
             if supports_shared_tables(aggregate) =>
@@ -116,6 +105,18 @@ fn replace_both_phases(aggregate: &AggregateExec) -> Result<Option<Plan>> {
         }
         _ => Ok(None),
     }
+}
+
+fn replace_pair(
+    final_phase: &AggregateExec,
+    partial: &Plan,
+    exchange: Option<Partitioning>,
+) -> Option<Plan> {
+    let partial = as_aggregate(partial).filter(|it| *it.mode() == AggregateMode::Partial)?;
+    if !supports_shared_tables(partial) || !has_no_order_or_limit(final_phase) {
+        return None;
+    }
+    Phases::new(final_phase.clone(), partial.clone(), exchange).map(HashAggregateExec::new_plan)
 }
 
 /// The aggregate that an input is. One with a constant key is behind a barrier, which only grouping

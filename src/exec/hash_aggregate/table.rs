@@ -27,6 +27,8 @@ use super::table_keys::{FinishedKeys, TableKeys};
 /// A table that needs less memory than this is not worth spilling.
 const SPILL_MIN_BYTES: usize = 1 << 18;
 
+type Accumulators = Vec<Box<dyn GroupsAccumulator>>;
+
 /// The groups of a finished table, with the partial states or the results of their aggregates.
 #[derive(Debug)]
 pub(super) struct FinishedGroups {
@@ -38,7 +40,7 @@ pub(super) struct FinishedGroups {
 /// A hash table of groups with their accumulators.
 pub(super) struct Groups {
     keys: TableKeys,
-    accumulators: Vec<Box<dyn GroupsAccumulator>>,
+    accumulators: Accumulators,
     widen_to: Vec<Vec<Option<DataType>>>,
     /// How many columns the state of each aggregate has.
     state_widths: Vec<usize>,
@@ -114,6 +116,17 @@ impl GroupingSpec {
 }
 
 impl FinishedGroups {
+    /// The reservation shrinks to the size of the groups.
+    pub(super) fn new(
+        keys: FinishedKeys,
+        columns: Vec<ArrayRef>,
+        mut reservation: TableReservation,
+    ) -> Self {
+        let size = keys.size() + columns.iter().map(Array::get_array_memory_size).sum::<usize>();
+        reservation.try_resize(size.min(reservation.bytes));
+        FinishedGroups { keys, columns, _reservation: reservation }
+    }
+
     /// The partitioning hash of each group's key.
     pub(super) fn hashes(&self, spec: &GroupingSpec) -> Result<Vec<u64>> {
         self.keys.hashes(&spec.hasher)
@@ -339,19 +352,20 @@ impl Table {
         Ok(futures::stream::iter(groups.into_batches(Arc::clone(schema), batch_size)).boxed())
     }
 
+    pub(super) fn into_parts(self) -> Result<(FinishedKeys, Accumulators, TableReservation)> {
+        Ok((self.groups.keys.finish()?, self.groups.accumulators, self.reservation))
+    }
+
     fn finish(
         self,
         emit: impl Fn(&mut dyn GroupsAccumulator, &mut Vec<ArrayRef>) -> Result<()>,
     ) -> Result<FinishedGroups> {
-        let Table { groups: Groups { keys, mut accumulators, .. }, mut reservation } = self;
-        let keys = keys.finish()?;
+        let (keys, mut accumulators, reservation) = self.into_parts()?;
         let mut columns = Vec::new();
         // Some accumulators cannot emit zero groups.
         for accumulator in accumulators.iter_mut().filter(|_| keys.len() > 0) {
             emit(accumulator.as_mut(), &mut columns)?;
         }
-        let size = keys.size() + columns.iter().map(Array::get_array_memory_size).sum::<usize>();
-        reservation.try_resize(size.min(reservation.bytes));
-        Ok(FinishedGroups { keys, columns, _reservation: reservation })
+        Ok(FinishedGroups::new(keys, columns, reservation))
     }
 }

@@ -14,10 +14,10 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
+use swath_functions::aggregate::grouped::merged_counts::MergedCount;
 use swath_functions::aggregate::grouped::{distinct_count_type, one_group};
 
 use super::filters::Filters;
-use super::sharded_count::ShardedCount;
 use super::spill::SpillContext;
 use super::{large_group, merges_states};
 use crate::YieldTimer;
@@ -92,7 +92,9 @@ pub(super) async fn aggregate(
 fn create_accumulators(phase: &AggregateExec, thread_count: usize) -> Result<Accumulators> {
     let is_parallel = *phase.mode() == AggregateMode::Final && thread_count > 1;
     let create = |call: &Arc<AggregateFunctionExpr>| match distinct_count_type(call) {
-        Some(_) if is_parallel => Ok(Box::new(ShardedCount::new(call, thread_count)?) as _),
+        Some(value_type) if is_parallel => {
+            Ok(Box::new(MergedCount::new(value_type, thread_count)) as _)
+        }
         _ => one_group::create_accumulator(call),
     };
     phase.aggr_expr().iter().map(create).collect()

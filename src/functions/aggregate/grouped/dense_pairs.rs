@@ -184,6 +184,11 @@ impl<K: ArrowNativeType + Into<u64>> PairSet for DensePairs<K> {
         Pairs { groups, keys: Buffer::from_vec(keys), counts: Vec::new() }
     }
 
+    fn into_chunks(mut self: Box<Self>) -> Box<dyn Iterator<Item = Pairs> + Send> {
+        let outside = std::mem::replace(&mut self.outside, (self.new_outside)());
+        Box::new(outside.into_chunks().chain(std::iter::once_with(|| self.into_pairs())))
+    }
+
     fn size(&self) -> usize {
         size_of_val(&self.bitmap.words[..]) + self.outside.size()
     }

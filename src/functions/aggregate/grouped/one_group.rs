@@ -9,12 +9,15 @@ use datafusion::logical_expr::{Accumulator, EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use parking_lot::Mutex;
 
+use super::distinct_count_type;
+use super::value_counts::{Summary, ValueCounts};
 use crate::aggregate::mode_histogram::FrequencyAggregate;
 use crate::window::sliding_aggregate::without_sliding;
 
 /// Whether the grouped accumulator of a call is faster than its own, even for one group.
 pub fn is_faster(call: &AggregateFunctionExpr) -> bool {
     without_sliding(call.fun()).inner().is::<FrequencyAggregate>()
+        || distinct_count_type(call).is_some()
 }
 
 /// The fastest accumulator of a call. It can be evaluated only once, so windows cannot use it.
@@ -25,8 +28,12 @@ pub fn create_accumulator(call: &AggregateFunctionExpr) -> Result<Box<dyn Accumu
     if !is_faster(call) {
         return call.create_accumulator();
     }
+    let grouped = match distinct_count_type(call) {
+        Some(value_type) => Box::new(ValueCounts::new(Summary::Count, &value_type)),
+        None => call.create_groups_accumulator()?,
+    };
     let fields = call.state_fields()?;
-    wrap(call.create_groups_accumulator()?, fields.iter().map(|field| field.data_type()))
+    wrap(grouped, fields.iter().map(|field| field.data_type()))
 }
 
 /// A grouped accumulator, whose states have these types, as that of one group.

@@ -36,6 +36,8 @@ pub(super) trait PairSet: Send + Sync {
     /// The number of pairs of each group, including remaining duplicates.
     fn count_by_group(&self, group_count: usize) -> Vec<i64>;
     fn into_pairs(self: Box<Self>) -> Pairs;
+    /// The same pairs in parts, whose memory is freed one by one.
+    fn into_chunks(self: Box<Self>) -> Box<dyn Iterator<Item = Pairs> + Send>;
     fn size(&self) -> usize;
 }
 
@@ -54,16 +56,22 @@ pub(super) fn new_pair_set(key_bytes: usize, has_counts: bool) -> Box<dyn PairSe
 /// `COUNTS` is 1 if occurrences are counted, otherwise 0.
 #[derive(Clone, Copy)]
 #[repr(C, packed(4))]
-struct Pair<K: Copy, const COUNTS: usize> {
-    key: K,
-    group: u32,
+pub(super) struct Pair<K: Copy, const COUNTS: usize> {
+    pub(super) key: K,
+    pub(super) group: u32,
     count: [u64; COUNTS],
+}
+
+impl<K: Copy> Pair<K, 0> {
+    pub(super) fn new(key: K, group: u32) -> Self {
+        Pair { key, group, count: [] }
+    }
 }
 
 impl<K: Copy + Into<u128>, const COUNTS: usize> Pair<K, COUNTS> {
     /// The lowest bits select the partition, and the others the slot.
     #[inline(always)]
-    fn hash(self) -> usize {
+    pub(super) fn hash(self) -> usize {
         let key: u128 = K::into(self.key);
         let hash = mix(mix(0, (key >> 64) as u64), key as u64);
         mix(hash, u64::from(self.group)) as usize
@@ -106,38 +114,55 @@ impl<K: ArrowNativeType + Into<u128>, const COUNTS: usize> Partitioned<K, COUNTS
         }
     }
 
-    /// Merges the equal pairs of each partition, with linear probing.
     fn merge_duplicates(partitions: &mut [Vec<Pair<K, COUNTS>>]) {
-        const EMPTY: u32 = u32::MAX;
         let mut slots = Vec::new();
-        for partition in partitions {
-            slots.clear();
-            slots.resize((3 * partition.len()).next_power_of_two(), EMPTY);
-            let (pairs, mask, mut kept) = (partition.as_mut_slice(), slots.len() - 1, 0);
-            for at in 0..pairs.len() {
-                let pair = pairs[at];
-                let mut position = pair.hash() / PARTITIONS_MAX;
-                loop {
-                    let slot = &mut slots[position & mask];
-                    if *slot == EMPTY {
-                        *slot = kept as u32;
-                        pairs[kept] = pair;
-                        kept += 1;
-                        break;
-                    }
-                    let known = &mut pairs[*slot as usize];
-                    if (known.key, known.group) == (pair.key, pair.group) {
-                        let (mut count, added) = (known.count, pair.count);
-                        count.iter_mut().zip(added).for_each(|(count, added)| *count += added);
-                        known.count = count;
-                        break;
-                    }
-                    position = position.wrapping_add(1);
-                }
+        partitions.iter_mut().for_each(|partition| merge_duplicates(partition, &mut slots));
+    }
+
+    fn to_columns(partitions: Vec<Vec<Pair<K, COUNTS>>>) -> Pairs {
+        let len = partitions.iter().map(Vec::len).sum();
+        let (mut groups, mut keys) = (Vec::with_capacity(len), Vec::<K>::with_capacity(len));
+        let mut counts = Vec::with_capacity(len * COUNTS);
+        for pairs in partitions {
+            groups.extend(pairs.iter().map(|pair| pair.group));
+            keys.extend(pairs.iter().map(|pair| pair.key));
+            counts.extend(pairs.iter().flat_map(|pair| pair.count));
+        }
+        Pairs { groups, keys: Buffer::from_vec(keys), counts }
+    }
+}
+
+/// Merges equal pairs, with linear probing in `slots`.
+pub(super) fn merge_duplicates<K: ArrowNativeType + Into<u128>, const COUNTS: usize>(
+    partition: &mut Vec<Pair<K, COUNTS>>,
+    slots: &mut Vec<u32>,
+) {
+    const EMPTY: u32 = u32::MAX;
+    slots.clear();
+    slots.resize((3 * partition.len()).next_power_of_two(), EMPTY);
+    let (pairs, mask, mut kept) = (partition.as_mut_slice(), slots.len() - 1, 0);
+    for at in 0..pairs.len() {
+        let pair = pairs[at];
+        let mut position = pair.hash() / PARTITIONS_MAX;
+        loop {
+            let slot = &mut slots[position & mask];
+            if *slot == EMPTY {
+                *slot = kept as u32;
+                pairs[kept] = pair;
+                kept += 1;
+                break;
             }
-            partition.truncate(kept);
+            let known = &mut pairs[*slot as usize];
+            if (known.key, known.group) == (pair.key, pair.group) {
+                let (mut count, added) = (known.count, pair.count);
+                count.iter_mut().zip(added).for_each(|(count, added)| *count += added);
+                known.count = count;
+                break;
+            }
+            position = position.wrapping_add(1);
         }
     }
+    partition.truncate(kept);
 }
 
 impl<K: ArrowNativeType + Into<u128>, const COUNTS: usize> PairSet for Partitioned<K, COUNTS> {
@@ -181,15 +206,11 @@ impl<K: ArrowNativeType + Into<u128>, const COUNTS: usize> PairSet for Partition
     }
 
     fn into_pairs(self: Box<Self>) -> Pairs {
-        let len = self.pair_count();
-        let (mut groups, mut keys) = (Vec::with_capacity(len), Vec::<K>::with_capacity(len));
-        let mut counts = Vec::with_capacity(len * COUNTS);
-        for pairs in self.partitions {
-            groups.extend(pairs.iter().map(|pair| pair.group));
-            keys.extend(pairs.iter().map(|pair| pair.key));
-            counts.extend(pairs.iter().flat_map(|pair| pair.count));
-        }
-        Pairs { groups, keys: Buffer::from_vec(keys), counts }
+        Self::to_columns(self.partitions)
+    }
+
+    fn into_chunks(self: Box<Self>) -> Box<dyn Iterator<Item = Pairs> + Send> {
+        Box::new(self.partitions.into_iter().map(|pairs| Self::to_columns(vec![pairs])))
     }
 
     fn size(&self) -> usize {

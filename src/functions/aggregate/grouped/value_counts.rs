@@ -18,6 +18,7 @@ use swath_common::comparison_key::{ASCENDING, comparator, equality_key, has_inte
 
 use super::arrays::{check_count, list_items, selected_rows, take_or_null};
 use super::distinct::PlainCall;
+use super::merged_counts::Part;
 use super::pair_set::{PairSet, Pairs, new_pair_set};
 use super::sort::{GroupedRows, RowOrder};
 use super::value_keys::ValueKeys;
@@ -90,6 +91,22 @@ impl ValueCounts {
         let keys = ValueKeys::new(value_type, summary.keeps_nulls());
         let pairs = new_pair_set(keys.key_bytes(), summary.count_max().is_some());
         ValueCounts { summary, value_type: value_type.clone(), keys, pairs, group_count: 0 }
+    }
+
+    pub(super) fn is_count(&self) -> bool {
+        matches!(self.summary, Summary::Count)
+    }
+
+    pub(super) fn value_type(&self) -> &DataType {
+        &self.value_type
+    }
+
+    pub(super) fn into_part(self) -> Result<Part> {
+        Ok(Part {
+            pair_count: self.pairs.pair_count(),
+            pairs: self.pairs.into_chunks(),
+            dictionary: self.keys.into_dictionary()?,
+        })
     }
 
     fn empty(&self) -> Self {

@@ -88,7 +88,7 @@ impl ValueKeys {
         Ok(match &mut self.encoding {
             Encoding::Bits(width) => {
                 let data = values.to_data();
-                data.buffers()[0].slice(data.offset() * *width)
+                data.buffers()[0].slice_with_length(data.offset() * *width, data.len() * *width)
             }
             Encoding::Strings(strings) => {
                 let codes = strings.get_or_insert_default().intern(values.as_string_view())?;
@@ -116,13 +116,15 @@ impl ValueKeys {
         })
     }
 
-    pub(super) fn decode(self, keys: Buffer, value_type: &DataType) -> Result<ArrayRef> {
-        let len = keys.len() / self.key_bytes();
-        let dictionary = match self.encoding {
-            Encoding::Bits(_) => {
-                let data = ArrayData::builder(self.key_type).len(len).add_buffer(keys).build()?;
-                return Ok(cast(&make_array(data), value_type)?);
-            }
+    /// Whether keys are positions in a dictionary, and not the values themselves.
+    pub(super) fn has_dictionary(&self) -> bool {
+        !matches!(self.encoding, Encoding::Bits(_))
+    }
+
+    /// The value of each key, if it [has a dictionary](Self::has_dictionary).
+    pub(super) fn into_dictionary(self) -> Result<Option<ArrayRef>> {
+        Ok(Some(match self.encoding {
+            Encoding::Bits(_) => return Ok(None),
             Encoding::Strings(Some(mut strings)) => {
                 strings.finish();
                 Arc::clone(strings.finished())
@@ -132,9 +134,18 @@ impl ValueKeys {
                 concat(&Vec::from_iter(values.iter().map(AsRef::as_ref)))?
             }
             _ => new_empty_array(&self.key_type),
+        }))
+    }
+
+    pub(super) fn decode(self, keys: Buffer, value_type: &DataType) -> Result<ArrayRef> {
+        let (len, key_type) = (keys.len() / self.key_bytes(), self.key_type.clone());
+        let values = match self.into_dictionary()? {
+            Some(dictionary) => {
+                take(&dictionary, &UInt32Array::new(ScalarBuffer::new(keys, 0, len), None), None)?
+            }
+            None => make_array(ArrayData::builder(key_type).len(len).add_buffer(keys).build()?),
         };
-        let codes = UInt32Array::new(ScalarBuffer::new(keys, 0, len), None);
-        Ok(cast(&take(&dictionary, &codes, None)?, value_type)?)
+        Ok(cast(&values, value_type)?)
     }
 
     pub(super) fn size(&self) -> usize {
