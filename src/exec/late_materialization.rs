@@ -178,7 +178,8 @@ impl Fetcher {
         let scan = FileScanConfigBuilder::from(self.late.scan.clone())
             .with_file_groups(groups.into_iter().map(FileGroup::new).collect())
             .build();
-        let scan = match SelectiveParquetSource::new(&scan)? {
+        // The few rows of a row group are not worth a second reader.
+        let scan = match SelectiveParquetSource::new(&scan, usize::MAX)? {
             Some(source) => source.into_config(&scan).build(),
             None => scan,
         };

@@ -31,7 +31,7 @@ use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::ExecutionPlan;
-use physical::{memoize_expr, nan_pruning, parquet_filter_pushdown, predicate_reorder};
+use physical::{memoize_expr, nan_pruning, predicate_reorder, top_n_filter};
 use workarounds::{join_literal_order, regex_match_all, unwrap_lossy_cast};
 
 pub(crate) mod analyzer;
@@ -113,7 +113,7 @@ pub enum PlanTarget {
 pub fn apply_executor_rules(mut plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let rules: [&dyn PhysicalOptimizerRule; 5] = [
         &nan_pruning::RULE,
-        &parquet_filter_pushdown::RULE,
+        &top_n_filter::RULE,
         &physical::list_unnest::RULE,
         &predicate_reorder::PredicateReorder,
         &memoize_expr::RULE,

@@ -32,9 +32,7 @@ use super::logical::{
     shared_quantiles, window_filters,
 };
 use super::physical::row_order::{self, Scope};
-use super::physical::{
-    divide_row_groups, hash_window, long_rows, nested_pruning, parquet_scan, range_join,
-};
+use super::physical::{hash_window, long_rows, nested_pruning, parquet_scan, range_join};
 use super::small_plan::SmallPlan;
 use super::synthetic_scan::ScanId;
 use super::tree::replace_operators;
@@ -64,7 +62,7 @@ const LOGICAL_PASSES: [(&str, LogicalPass); 8] = [
 
 /// Replace DataFusion's operators with swath's. They run last: optimizer rules match only
 /// DataFusion's.
-const OPERATOR_PASSES: [(&str, OperatorPass); 10] = [
+const OPERATOR_PASSES: [(&str, OperatorPass); 9] = [
     ("hash_window", |plan, _| hash_window::use_hash_windows(plan)),
     ("range_join", |plan, _| range_join::use_range_joins(plan)),
     ("loop_join", |plan, _| {
@@ -72,11 +70,6 @@ const OPERATOR_PASSES: [(&str, OperatorPass); 10] = [
     }),
     ("parquet_scan", |plan, _| parquet_scan::use_selective_scans(plan)),
     ("nested_pruning", |plan, _| nested_pruning::prune_unused_fields(plan)),
-    ("divide_row_groups", |plan, target| match target {
-        // An executor runs only some of the partitions of its plan.
-        PlanTarget::Cluster => Ok(plan),
-        _ => divide_row_groups::divide_for_idle_tasks(plan),
-    }),
     ("hash_join", |plan, target| {
         replace_operators(plan, |join| hash_join::replacement(join, target == PlanTarget::Local))
     }),

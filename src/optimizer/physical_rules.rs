@@ -40,8 +40,8 @@ use crate::driver::uses_triggers;
 use crate::physical::cached_statistics::CachedStatistics;
 use crate::physical::{
     late_materialization, list_unnest, memoize_expr, memory_partitions, nan_pruning,
-    parquet_filter_pushdown, partition_wise_aggregate, partitioned_top_n, predicate_reorder,
-    recursive_cte, union_order, unpivot,
+    partition_wise_aggregate, partitioned_top_n, predicate_reorder, recursive_cte, top_n_filter,
+    union_order, unpivot,
 };
 use crate::small_plan::SmallPlan;
 use crate::tree::Plan;
@@ -99,7 +99,7 @@ pub fn physical(target: PlanTarget) -> Vec<Rule> {
             .unless_small(),
         // After the last filter pushdown.
         rule(nan_pruning::RULE).only(&[Local]).unless_small(),
-        rule(parquet_filter_pushdown::RULE).only(&[Local]).unless_small(),
+        rule(top_n_filter::RULE).only(&[Local]).unless_small(),
         rule(list_unnest::RULE).only(&[Local]),
         rule(unmet_ordering::RULE),
         rule(unmet_distribution::RULE),

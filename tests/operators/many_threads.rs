@@ -1,7 +1,7 @@
 //! Parallel phases return the same rows in the same order as a single thread, and many threads need
 //! no more memory than two.
 
-use swath::{Engine, EngineBuilder, NoteKind, Session};
+use swath::{Engine, EngineBuilder, Session};
 
 use crate::rounds::some_of;
 use crate::slt::rows;
@@ -39,29 +39,26 @@ fn parallel_phases_agree_with_the_plain_plan() {
 }
 
 #[test]
-fn one_row_group_is_split_for_expensive_functions() {
+fn tasks_that_share_a_row_group_return_each_row_once() {
     let directory = tempfile::tempdir().expect("a directory");
-    let file = format!("'{}'", directory.path().join("t.parquet").display());
     let one = open(Engine::builder().threads(1));
-    query(&one, &format!("COPY (SELECT *, sha1(s) FROM {INPUT} LIMIT 60000) TO {file}"));
-    for (sql, is_divided) in some_of([
-        ("SELECT k, file_row_number FROM # WHERE md5(s) LIKE '0%'", true),
-        ("SELECT few, regexp_replace(s, '1+', '') FROM #", true),
-        ("SELECT count(*), max(md5(s)) FROM # WHERE few > 9", true),
-        ("SELECT k FROM # WHERE s LIKE '%77%'", false),
-    ]) {
-        // An engine caches the columns that it reads again, once the file is old enough.
-        let many = open(Engine::builder().threads(7));
-        query(&many, "SET swath.trace = on");
-        let sql = sql.replace('#', &file);
-        let answer = many.query(&sql).expect(&sql);
-        assert!(rows(&answer) == query(&one, &sql), "{sql}");
-        let mut traces = answer.notes().iter().filter(|note| note.kind == NoteKind::Trace);
-        assert_eq!(
-            traces.any(|note| note.message.contains("divide_row_groups")),
-            is_divided,
-            "{sql}"
-        );
+    for (name, group_rows) in [("one", 60_000), ("several", 7_000)] {
+        let file = format!("'{}/{name}.parquet'", directory.path().display());
+        let rows = format!("SELECT *, sha1(s) FROM {INPUT} LIMIT 60000");
+        query(&one, &format!("COPY ({rows}) TO {file} (ROW_GROUP_SIZE {group_rows})"));
+        for sql in some_of([
+            "SELECT k, file_row_number FROM # WHERE md5(s) LIKE '0%'",
+            "SELECT few, regexp_replace(s, '1+', '') FROM #",
+            "SELECT k FROM # WHERE s LIKE '%77%'",
+            "SELECT count(*), sum(file_row_number), max(md5(s)) FROM # WHERE few > 9",
+            "SELECT count(*), sum(k), count(DISTINCT s) FROM # WHERE file_row_number > 45000",
+            "SELECT first(k), last(k), count(*) FROM # WHERE md5(s) LIKE '0%'",
+        ]) {
+            // An engine caches the columns that it reads again, once the file is old enough.
+            let many = open(Engine::builder().threads(7));
+            let sql = sql.replace('#', &file);
+            assert!(query(&many, &sql) == query(&one, &sql), "{sql}");
+        }
     }
 }
 

@@ -38,7 +38,6 @@ use super::join::{as_file_scan, hash_memory_scan, is_row_by_row, memory_row_coun
 use super::obstacle::{
     GROUPING_SETS, NOT_EQUI_JOIN, OTHER_OPERATOR, SEVERAL_INPUTS, check_function, join_obstacle,
 };
-use crate::expr::adaptive_filter::strip_adaptive_filters;
 use crate::expr::conjunction::written;
 
 /// A cached join tests all pairs of rows with equal keys. Beyond this, a range join is faster.
@@ -254,7 +253,6 @@ impl Description {
         // The scan may be the only operator that evaluates its predicate.
         let schema = source.table_schema().table_schema();
         if let Some(predicate) = source.filter() {
-            let predicate = strip_adaptive_filters(predicate).map_err(|error| error.to_string())?;
             self.add_predicate(&predicate, schema)?;
         }
         let partition_column_count = source.table_schema().table_partition_cols().len();

@@ -20,7 +20,6 @@ use swath_common::sql_type::sql_type_name;
 
 use super::{call, literal, names};
 use crate::Expr;
-use crate::expr::adaptive_filter::AdaptiveFilterExpr;
 use crate::expr::cancelable::CancelableExpr;
 use crate::hash_join::KeyFilterExpr;
 
@@ -197,10 +196,7 @@ pub(super) fn print(expr: &Expr, columns: &[Sql]) -> Sql {
 
 /// The expression that is left without the wrappers that only evaluate it in another way.
 pub(super) fn skip_wrappers(mut expr: &Expr) -> &Expr {
-    while crate::expr::is_wrapper(expr)
-        || expr.is::<AdaptiveFilterExpr>()
-        || expr.is::<CancelableExpr>()
-    {
+    while crate::expr::is_wrapper(expr) || expr.is::<CancelableExpr>() {
         expr = expr.children()[0];
     }
     expr

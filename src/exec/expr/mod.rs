@@ -1,6 +1,5 @@
 //! Physical expressions that wrap other expressions to evaluate them faster.
 
-pub mod adaptive_filter;
 pub(crate) mod cancelable;
 mod case;
 mod compare;

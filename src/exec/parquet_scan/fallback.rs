@@ -25,7 +25,7 @@ pub(crate) fn count_fallback_files(config: &FileScanConfig) -> usize {
     files.map(|file| file.path().clone()).collect::<HashSet<_>>().len()
 }
 
-/// Whether [`super::reader::FileReader::open`] accepts a file. `last` is the program of the one
+/// Whether [`super::reader::OpenFile::new`] accepts a file. `last` is the program of the one
 /// before.
 fn can_read(
     source: &SelectiveParquetSource,

@@ -2,7 +2,8 @@
 //!
 //! Predicates that cannot fail run first, ordered by their cost for each row that they remove.
 //! Those that can fail run last, in the order written, as in [`crate::expr::conjunction`]. An
-//! optional predicate is suspended while it removes few rows, and after an error.
+//! optional predicate is suspended while it removes few rows, and after an error. A predicate is
+//! skipped in a row group whose statistics prove it.
 
 use std::sync::Arc;
 
@@ -10,13 +11,17 @@ use datafusion::arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Result;
+use datafusion::logical_expr::Operator;
+use datafusion::physical_expr::expressions::{BinaryExpr, Column, IsNotNullExpr, Literal};
 use datafusion::physical_expr::{conjunction, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::{
     snapshot_generation, snapshot_physical_expr,
 };
 use swath_common::selection::set_indices;
+use swath_formats::parquet::Footer;
 use swath_formats::parquet::decode::{CodeSet, Decoded, Dictionary};
 
+use super::inputs::Input;
 use super::program::Program;
 use super::row_groups::RowGroupPart;
 use crate::expr::accelerate;
@@ -31,6 +36,8 @@ const KEPT_SHARE_MAX: f64 = 0.7;
 const SAMPLE_ROWS: usize = 16 * 1024;
 /// The rows for which it is suspended the first time; twice as many each further time.
 const PAUSE_ROWS_MIN: usize = 1 << 18;
+/// Fewer rows are tested about as fast as their statistics.
+const PROVEN_ROWS_MIN: usize = 4096;
 
 pub(super) struct Filters {
     pub(super) predicates: Vec<Predicate>,
@@ -48,6 +55,10 @@ pub(super) struct Predicate {
     origin: Option<usize>,
     selectivity: Selectivity,
     on_dictionary: Option<DictionaryResult>,
+    /// Whether it holds for all values of a stored column between two for which it holds.
+    is_interval: bool,
+    /// Whether it holds for all rows of the current row group.
+    pub(super) is_proven: bool,
 }
 
 #[derive(Clone)]
@@ -103,6 +114,17 @@ impl Filters {
         Ok(())
     }
 
+    /// Finds the predicates that hold at both bounds of their column in a row group.
+    pub(super) fn find_proven(&mut self, footer: &Footer, part: &RowGroupPart) {
+        for predicate in &mut self.predicates {
+            predicate.is_proven = predicate.is_interval
+                && part.rows.len() >= PROVEN_ROWS_MIN
+                && (footer.value_range(predicate.schema.field(0), part.row_group))
+                    .and_then(|bounds| predicate.evaluate_values(vec![bounds], 2).ok())
+                    .is_some_and(|passes| passes.count_set_bits() == 2);
+        }
+    }
+
     fn replace_optional(&mut self, origin: usize, filter: &Expr, program: &Program) -> Result<()> {
         let old: Vec<Predicate> =
             self.predicates.extract_if(.., |predicate| predicate.origin == Some(origin)).collect();
@@ -139,8 +161,19 @@ impl Predicate {
             paused_rows: 0,
             next_pause_rows: PAUSE_ROWS_MIN,
         };
-        let expr = accelerate(&expr, &schema)?;
-        Ok(Predicate { expr, inputs, schema, cost, origin, selectivity, on_dictionary: None })
+        let is_interval = matches!(inputs[..], [idx] if matches!(program.inputs[idx], Input::File(_)))
+            && split_conjunction(&expr).into_iter().all(is_bound);
+        Ok(Predicate {
+            expr: accelerate(&expr, &schema)?,
+            inputs,
+            schema,
+            cost,
+            origin,
+            selectivity,
+            on_dictionary: None,
+            is_interval,
+            is_proven: false,
+        })
     }
 
     /// The cost for each removed row, in bytes that take as long to decode.
@@ -158,7 +191,7 @@ impl Predicate {
     /// Whether this many rows pass without being evaluated.
     pub(super) fn skips(&mut self, row_count: usize) -> bool {
         let paused = &mut self.selectivity.paused_rows;
-        std::mem::replace(paused, paused.saturating_sub(row_count)) > 0
+        std::mem::replace(paused, paused.saturating_sub(row_count)) > 0 || self.is_proven
     }
 
     /// The indices of the rows that pass; `None` if all do.
@@ -219,6 +252,19 @@ impl Predicate {
         }
         Some(self.on_dictionary.insert(known).passes.as_ref()?.test(codes))
     }
+}
+
+/// Whether a predicate limits a column by a constant, or only excludes NULL.
+fn is_bound(predicate: &Expr) -> bool {
+    use Operator::{Eq, Gt, GtEq, Lt, LtEq};
+    if let Some(test) = predicate.downcast_ref::<IsNotNullExpr>() {
+        return test.arg().is::<Column>();
+    }
+    predicate.downcast_ref::<BinaryExpr>().is_some_and(|comparison| {
+        matches!(comparison.op(), Eq | Gt | GtEq | Lt | LtEq)
+            && comparison.left().is::<Column>()
+            && comparison.right().is::<Literal>()
+    })
 }
 
 impl Selectivity {

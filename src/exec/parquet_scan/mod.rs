@@ -13,11 +13,12 @@
 mod fallback;
 mod filter;
 mod inputs;
-mod morsels;
 mod program;
 mod pruning;
 mod read_ahead;
 mod reader;
+mod row_groups;
+mod sharing;
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -29,7 +30,7 @@ use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::ParquetAccessPlan;
 use datafusion::datasource::physical_plan::parquet::source::ParquetSource;
 use datafusion::datasource::physical_plan::{
-    FileGroup, FileOpenFuture, FileOpener, FileScanConfig, FileScanConfigBuilder, FileSource,
+    FileOpenFuture, FileOpener, FileScanConfig, FileScanConfigBuilder, FileSource,
 };
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::functions::core::input_file_name::InputFileNameFunc;
@@ -54,14 +55,14 @@ use swath_formats::parquet::{Footer, ParquetReaderFactory};
 
 pub(crate) use self::fallback::{FALLBACK_FILES, count_fallback_files};
 use self::filter::Filters;
-pub(crate) use self::morsels::RowGroupPart;
-pub use self::morsels::divide_row_groups;
 use self::program::Program;
 use self::pruning::Pruner;
-use self::read_ahead::ReadAhead;
 pub(crate) use self::read_ahead::prefetch;
-use self::reader::FileReader;
-use super::expr::adaptive_filter::strip_adaptive_filters;
+use self::read_ahead::{FileCursor, ReadAhead};
+use self::reader::OpenFile;
+pub(crate) use self::row_groups::RowGroupPart;
+pub use self::row_groups::divide_row_groups;
+use self::sharing::Entry;
 use super::expr::conjunction::written;
 use super::expr::field_usage::field_access;
 use super::expr::has_expensive_call;
@@ -89,6 +90,10 @@ pub struct SelectiveParquetSource {
     /// The column by whose bounds row groups are ordered, and whether that order is descending.
     preferred_order: Option<(String, bool)>,
     batch_rows: usize,
+    task_count: usize,
+    /// The fewest rows of a row group that get a reader of their own, which decompresses the
+    /// dictionaries and a page of each column again.
+    part_rows_min: usize,
     read_ahead: Arc<OnceLock<Option<Arc<Mutex<ReadAhead>>>>>,
 }
 
@@ -97,7 +102,7 @@ impl SelectiveParquetSource {
     ///
     /// # Errors
     /// When the expressions of the scan cannot be rewritten.
-    pub fn new(config: &FileScanConfig) -> Result<Option<Self>> {
+    pub fn new(config: &FileScanConfig, part_rows_min: usize) -> Result<Option<Self>> {
         let fallback = config.file_source();
         let first = scanned_files(config).next();
         let (true, Some(projection), Some(adapter), Some(first)) = (
@@ -115,7 +120,7 @@ impl SelectiveParquetSource {
         {
             return Ok(None);
         }
-        let pruning = fallback.filter().map(strip_adaptive_filters).transpose()?;
+        let pruning = fallback.filter();
         let conjuncts = pruning.iter().flat_map(split_conjunction);
         let is_repeatable = |filter: &&Expr| !is_volatile(filter) && !has_expensive_call(filter);
         let used = super::column_indices(projection.iter().map(|it| &it.expr).chain(&pruning));
@@ -132,6 +137,8 @@ impl SelectiveParquetSource {
             pruning,
             preferred_order: None,
             batch_rows: 1,
+            task_count: config.file_groups.len(),
+            part_rows_min,
             read_ahead: Arc::default(),
         };
         let Some((plan, _)) = file_plan(&first) else { return Ok(None) };
@@ -200,16 +207,12 @@ impl SelectiveParquetSource {
         self.preferred_order = Some((column.to_string(), is_descending));
     }
 
-    /// The files of a scan, in [`morsels`] if a dynamic filter may leave its tasks unequal shares.
-    pub fn balanced_groups(&self, config: &FileScanConfig) -> Vec<FileGroup> {
-        let needs_morsels = self.dynamic_filters().next().is_some()
-            && self.preferred_order.is_none()
-            && config.output_ordering.is_empty()
-            && config.file_groups.len() > 1;
-        match needs_morsels {
-            true => config.file_groups.iter().map(|group| morsels::divide(self, group)).collect(),
-            false => config.file_groups.clone(),
-        }
+    /// Far fewer rows are worth a reader if the scan computes an expensive function for each.
+    fn part_rows_min(&self) -> usize {
+        const EXPENSIVE_CALL_FACTOR: usize = 32;
+        let outputs = self.projection.iter().map(|column| &column.expr);
+        let is_expensive = outputs.chain(&self.required).any(has_expensive_call);
+        self.part_rows_min.div_ceil(if is_expensive { EXPENSIVE_CALL_FACTOR } else { 1 })
     }
 
     fn read_ahead(&self, config: &FileScanConfig) -> Option<Arc<Mutex<ReadAhead>>> {
@@ -302,8 +305,9 @@ impl FileSource for SelectiveParquetSource {
         self.filter().map_or(Ok(()), |filter| write!(f, ", predicate={filter}"))
     }
 
+    /// DataFusion calls this once for each execution whose tasks take their files from one queue.
     fn reorder_files(&self, files: Vec<PartitionedFile>) -> Vec<PartitionedFile> {
-        self.fallback.reorder_files(files)
+        sharing::make_queue(self.fallback.reorder_files(files), self.task_count)
     }
 
     fn apply_expressions(
@@ -326,6 +330,25 @@ struct Task {
 }
 
 impl Task {
+    /// The batches of an entry of the scan; `None` if it needs DataFusion's source.
+    fn open(self: &Arc<Self>, file: &PartitionedFile) -> Result<Option<Batches>> {
+        let work = match file.extension::<Entry>() {
+            Some(Entry::Help(work)) => return Ok(Some(Arc::clone(work).help(Arc::clone(self)))),
+            Some(Entry::File(work)) => Some(work),
+            None => None,
+        };
+        let cursor = self.read_ahead.as_ref().and_then(|scan| FileCursor::open(scan, file));
+        let is_ruled_out = self.rules_out(file);
+        let opened = if is_ruled_out { Ok(None) } else { OpenFile::new(self, file, cursor, None) };
+        if let Some(work) = work {
+            work.record_opened(opened.as_ref().ok().and_then(Option::as_ref));
+        }
+        if is_ruled_out {
+            return Ok(Some(futures::stream::empty().boxed()));
+        }
+        Ok(opened?.map(OpenFile::into_stream))
+    }
+
     /// Whether the statistics of a file or a bundle show that no row passes the dynamic filters.
     fn rules_out(&self, file: &PartitionedFile) -> bool {
         let known = file.statistics.as_ref().filter(|_| self.has_dynamic_filter);
@@ -348,7 +371,7 @@ struct Opener {
 
 impl FileOpener for Opener {
     fn open(&self, file: PartitionedFile) -> Result<FileOpenFuture> {
-        if let Some(batches) = FileReader::open(&self.task, &file)? {
+        if let Some(batches) = self.task.open(&file)? {
             return Ok(std::future::ready(Ok(batches)).boxed());
         }
         let filter = self.task.source.fallback_filter.clone();

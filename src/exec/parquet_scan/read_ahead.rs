@@ -18,7 +18,7 @@ use swath_storage::object_store::Lease;
 
 use super::program::Program;
 use super::pruning::{Pruner, Survivors, required_values};
-use super::reader::list_row_groups;
+use super::row_groups::{RowGroupPart, list_row_groups};
 use super::{SelectiveParquetSource, file_plan};
 
 /// What one task requests ahead.
@@ -136,9 +136,9 @@ impl ReadAhead {
         let program =
             self.program.as_ref().filter(|program| !has_bloom_filters(program, footer))?;
         let order = source.preferred_order.as_ref();
-        let unread = |(idx, _)| UnreadGroup {
-            idx,
-            ranges: chunk_ranges(program, footer, idx),
+        let unread = |part: RowGroupPart| UnreadGroup {
+            idx: part.row_group,
+            ranges: chunk_ranges(program, footer, part.row_group),
             leases: Vec::new(),
         };
         Some(list_row_groups(footer, file, order).into_iter().map(unread).collect())

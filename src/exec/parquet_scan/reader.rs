@@ -3,14 +3,16 @@
 //! A window grows while few of its rows pass, so that batches stay reasonably full.
 
 use std::collections::VecDeque;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Int64Array, RecordBatch, RecordBatchOptions, UInt32Array};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroupAccess};
-use futures::StreamExt;
+use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
+use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use parquet::arrow::arrow_reader::RowSelection;
 use swath_common::string_view;
 use swath_formats::parquet::decode::{Decoded, FlatColumn, ShapeReader};
@@ -19,10 +21,10 @@ use swath_storage::object_store::Lease;
 
 use super::filter::Filters;
 use super::inputs::Input;
-use super::morsels::RowGroupPart;
 use super::program::Program;
 use super::pruning::{Survivors, required_values};
 use super::read_ahead::{FileCursor, chunk_ranges, has_bloom_filters};
+use super::row_groups::{RowGroupPart, UnreadRows, list_row_groups};
 use super::{Batches, Task, file_plan};
 use crate::YieldTimer;
 
@@ -34,18 +36,24 @@ const BATCH_LEN_MAX_BYTES: f64 = (16 << 20) as f64;
 /// operators that keep the rows do not keep the pages.
 const COMPACT_RATIO: usize = 4;
 
-pub(super) struct FileReader {
+/// A file, or a part of one, from which any task of the scan may read the next window.
+pub(super) struct OpenFile {
+    file: PartitionedFile,
+    program: Arc<Program>,
+    batch_rows: usize,
+    unread: UnreadRows,
+    /// `None` once it has ended. It is locked for one window at a time.
+    reader: Mutex<Option<FileReader>>,
+}
+
+struct FileReader {
     task: Arc<Task>,
     program: Arc<Program>,
     filters: Filters,
     footer: Footer,
     source: Reader,
     constants: Vec<ScalarValue>,
-    access: Option<ParquetAccessPlan>,
-    /// The row groups that are left, each with the number of its first row.
-    groups: VecDeque<(usize, i64)>,
-    /// The only rows that are wanted, if the task has a part of one row group.
-    part: Option<Range<usize>>,
+    group: Option<Group>,
     /// Whether the footer has bounds that have not been compared with the filters yet.
     has_bounds: bool,
     survivors: Survivors,
@@ -56,10 +64,9 @@ pub(super) struct FileReader {
 
 /// The row group that is being read.
 struct Group {
+    idx: usize,
     first_row: i64,
-    /// The rows that are left.
-    rows: Range<usize>,
-    /// The only rows that are wanted of these, if an access plan lists some.
+    /// The only rows that are wanted, if an access plan lists some.
     wanted: Option<VecDeque<usize>>,
     /// For each input, its reader and its bytes per row.
     readers: Vec<Option<ShapeReader>>,
@@ -85,14 +92,120 @@ impl Window {
     }
 }
 
-impl FileReader {
-    /// The batches of a file; `None` if it needs DataFusion's source.
-    pub(super) fn open(task: &Arc<Task>, file: &PartitionedFile) -> Result<Option<Batches>> {
-        let Some((plan, readers)) = file_plan(file) else { return Ok(None) };
-        let cursor = task.read_ahead.as_ref().and_then(|scan| FileCursor::open(scan, file));
-        if task.rules_out(file) {
-            return Ok(Some(futures::stream::empty().boxed()));
+impl OpenFile {
+    /// Opens a file for the rows of its range, or for some `rows` of it. `None` if it needs
+    /// DataFusion's source.
+    pub(super) fn new(
+        task: &Arc<Task>,
+        file: &PartitionedFile,
+        cursor: Option<FileCursor>,
+        rows: Option<UnreadRows>,
+    ) -> Result<Option<Arc<Self>>> {
+        let Some(mut reader) = FileReader::open(task, file, cursor)? else { return Ok(None) };
+        let unread = rows.unwrap_or_else(|| {
+            let order = task.source.preferred_order.as_ref().filter(|_| reader.has_bounds);
+            let mut parts = list_row_groups(&reader.footer, file, order);
+            parts.retain(|part| !reader.is_ruled_out_by_bounds(part.row_group));
+            UnreadRows::new(parts)
+        });
+        Ok(Some(Arc::new(OpenFile {
+            file: file.clone(),
+            program: Arc::clone(&reader.program),
+            batch_rows: task.source.batch_rows,
+            unread,
+            reader: Mutex::new(Some(reader)),
+        })))
+    }
+
+    pub(super) fn unread_count(&self) -> usize {
+        self.unread.count()
+    }
+
+    /// Moves half of the unread rows to a reader of another task, if that is worth opening one. The
+    /// read-ahead of an object follows a single reader.
+    pub(super) fn split_off(&self, task: &Arc<Task>) -> Result<Option<Arc<Self>>> {
+        if file_plan(&self.file).is_none_or(|(plan, _)| plan.file.as_object().is_some()) {
+            return Ok(None);
         }
+        let Some(rows) = self.unread.split_off(task.source.part_rows_min()) else {
+            return Ok(None);
+        };
+        match OpenFile::new(task, &self.file, None, Some(rows))? {
+            None => internal_err!("two tasks of a scan chose different readers for a file"),
+            opened => Ok(opened),
+        }
+    }
+
+    /// The rows of the windows that this stream is the first to ask for.
+    pub(super) fn into_stream(self: Arc<Self>) -> Batches {
+        let windows = stream::try_unfold(self, |file| async move {
+            let mut timer = YieldTimer::new();
+            loop {
+                match file.step()? {
+                    ControlFlow::Break(()) => return Result::<_>::Ok(None),
+                    ControlFlow::Continue(None) => timer.rest().await,
+                    ControlFlow::Continue(Some(inputs)) => {
+                        let batches = into_batches(file.project(&inputs)?, file.batch_rows);
+                        return Ok(Some((stream::iter(batches.map(Ok)), file)));
+                    }
+                }
+            }
+        });
+        windows.try_flatten().boxed()
+    }
+
+    /// Starts a row group or reads a window. Returns the inputs of the projection, if a row passes.
+    fn step(&self) -> Result<ControlFlow<(), Option<RecordBatch>>> {
+        let mut slot = self.reader.lock();
+        // After an error, another task must not continue with the reader.
+        let Some(mut reader) = slot.take() else {
+            self.unread.clear();
+            return Ok(ControlFlow::Break(()));
+        };
+        let Some(part) = self.unread.first() else {
+            reader.task.state.lock().last = Some((reader.program, reader.filters));
+            return Ok(ControlFlow::Break(()));
+        };
+        let mut inputs = None;
+        if let Some(mut group) = reader.group.take().filter(|group| group.idx == part.row_group) {
+            inputs = reader.read_window(&mut group, &self.unread)?;
+            reader.group = Some(group);
+        } else {
+            reader.group = reader.start_group(&part, self.file.extension())?;
+            if reader.group.is_none() {
+                self.unread.skip_first();
+            }
+        }
+        *slot = Some(reader);
+        Ok(ControlFlow::Continue(inputs))
+    }
+
+    fn project(&self, inputs: &RecordBatch) -> Result<RecordBatch> {
+        let columns = evaluate_expressions_to_arrays(&self.program.projection, inputs)?;
+        let options = RecordBatchOptions::new().with_row_count(Some(inputs.num_rows()));
+        let schema = Arc::clone(&self.program.output_schema);
+        Ok(RecordBatch::try_new_with_options(schema, columns, &options)?)
+    }
+}
+
+fn into_batches(rows: RecordBatch, batch_rows: usize) -> impl Iterator<Item = RecordBatch> {
+    let len = rows.num_rows();
+    (0..len).step_by(batch_rows).map(move |start| {
+        if len <= batch_rows {
+            rows.clone()
+        } else {
+            rows.slice(start, batch_rows.min(len - start))
+        }
+    })
+}
+
+impl FileReader {
+    fn open(
+        task: &Arc<Task>,
+        file: &PartitionedFile,
+        cursor: Option<FileCursor>,
+    ) -> Result<Option<Self>> {
+        let Some((plan, readers)) = file_plan(file) else { return Ok(None) };
         let (source, mut state) = (&task.source, task.state.lock());
         let footer = &source.footer(plan)?;
         let (program, filters) = match state.last.take_if(|(program, _)| program.fits(footer)) {
@@ -109,69 +222,40 @@ impl FileReader {
         let has_bounds = footer.spans.len() > 1
             || plan.has_unchecked_bounds
             || task.has_dynamic_filter && file.statistics.is_none();
-        let order = source.preferred_order.as_ref().filter(|_| has_bounds);
-        let reader = FileReader {
+        Ok(Some(FileReader {
             task: Arc::clone(task),
             bloom_lookups: required_values(&program),
             program,
             filters,
-            groups: list_row_groups(footer, file, order),
-            part: file.extension::<RowGroupPart>().map(|part| part.rows.clone()),
             footer: footer.clone(),
             source: readers.open(task.partition, file, footer, task.read_bytes.clone())?,
             constants: file.partition_values.clone(),
-            access: file.extension::<ParquetAccessPlan>().cloned(),
+            group: None,
             has_bounds,
             survivors: Survivors::default(),
             cursor,
             window_rows: source.batch_rows,
-        };
-        Ok(Some(reader.into_stream()))
+        }))
     }
 
-    fn into_stream(self) -> Batches {
-        let start = (Box::new(self), None::<Group>, None::<RecordBatch>);
-        let batches =
-            futures::stream::try_unfold(start, |(mut reader, mut group, mut rest)| async move {
-                let mut timer = YieldTimer::new();
-                loop {
-                    if let Some(batch) = rest.take() {
-                        let (len, batch_rows) = (batch.num_rows(), reader.task.source.batch_rows);
-                        let first = if len > batch_rows {
-                            batch.slice(0, batch_rows)
-                        } else {
-                            batch.clone()
-                        };
-                        rest =
-                            (len > batch_rows).then(|| batch.slice(batch_rows, len - batch_rows));
-                        return Ok(Some((first, (reader, group, rest))));
-                    }
-                    timer.rest().await;
-                    group.take_if(|group| group.rows.is_empty());
-                    match &mut group {
-                        Some(group) => rest = reader.read_window(group)?,
-                        None if reader.groups.is_empty() => {
-                            reader.task.state.lock().last = Some((reader.program, reader.filters));
-                            return Ok(None);
-                        }
-                        None => group = reader.next_group()?,
-                    }
-                }
-            });
-        batches.boxed()
-    }
-
-    /// Starts the next row group; `None` if it is pruned.
-    fn next_group(&mut self) -> Result<Option<Group>> {
-        let Some((idx, first_row)) = self.groups.pop_front() else { return Ok(None) };
-        let wanted = match self.access.as_ref().and_then(|access| access.inner().get(idx)) {
+    /// Starts to read a part of a row group; `None` if it is pruned.
+    fn start_group(
+        &mut self,
+        part: &RowGroupPart,
+        access: Option<&ParquetAccessPlan>,
+    ) -> Result<Option<Group>> {
+        let idx = part.row_group;
+        let wanted = match access.and_then(|access| access.inner().get(idx)) {
             Some(RowGroupAccess::Skip) => return Ok(None),
-            Some(RowGroupAccess::Selection(selection)) => Some(selected_rows(selection)),
+            Some(RowGroupAccess::Selection(selection)) => {
+                Some(selected_rows(selection, &part.rows))
+            }
             Some(RowGroupAccess::Scan) | None => None,
         };
-        if self.is_pruned(idx) {
+        if self.is_ruled_out_by_bounds(idx) || self.is_ruled_out_by_bloom_filters(idx) {
             return Ok(None);
         }
+        self.filters.find_proven(&self.footer, part);
         let metadata = self.footer.metadata.row_group(idx);
         let (row_count, input_count) = (metadata.num_rows() as usize, self.program.inputs.len());
         let mut readers: Vec<_> = (0..input_count).map(|_| None).collect();
@@ -184,9 +268,9 @@ impl FileReader {
             widths[input] = len_bytes / row_count.max(1) as f64;
             // After a selective filter, most pages of the other columns are not needed.
             let is_dense = self.window_rows < self.task.source.batch_rows * WINDOW_BATCHES_MAX;
-            if wanted.is_none()
-                && (is_dense || predicates.iter().any(|it| it.inputs.contains(&input)))
-            {
+            let is_output = self.program.projected.0.binary_search(&input).is_ok();
+            let is_tested = predicates.iter().any(|it| !it.is_proven && it.inputs.contains(&input));
+            if wanted.is_none() && (is_dense && is_output || is_tested) {
                 ranges.extend(chunks.map(|it| it.byte_range()).map(|(at, len)| at..at + len));
             }
         }
@@ -197,11 +281,10 @@ impl FileReader {
         if let Some(cursor) = &self.cursor {
             cursor.advance(&self.task.source, idx);
         }
-        let rows = self.part.clone().unwrap_or(0..row_count);
         let window_rows_max = window_rows_max(&widths);
         Ok(Some(Group {
-            first_row,
-            rows,
+            idx,
+            first_row: part.first_row,
             wanted,
             readers,
             widths,
@@ -210,23 +293,26 @@ impl FileReader {
         }))
     }
 
-    fn is_pruned(&mut self, group: usize) -> bool {
-        let mut state = self.task.state.lock();
-        if self.has_bounds
-            && let Some(predicate) = state.pruner.current(&self.task.source)
-            && !self.survivors.contains(predicate, &self.footer, group)
-        {
-            return true;
-        }
+    fn is_ruled_out_by_bounds(&mut self, group: usize) -> bool {
+        self.has_bounds
+            && (self.task.state.lock().pruner.current(&self.task.source))
+                .is_some_and(|predicate| !self.survivors.contains(predicate, &self.footer, group))
+    }
+
+    fn is_ruled_out_by_bloom_filters(&mut self, group: usize) -> bool {
         let metadata = self.footer.metadata.row_group(group);
         self.bloom_lookups
             .iter()
             .any(|(column, values)| self.source.lacks_all(metadata.column(column.leaf), values))
     }
 
-    /// Reads the next window; `None` if no row passes.
-    fn read_window(&mut self, group: &mut Group) -> Result<Option<RecordBatch>> {
-        let mut window = group.next_window(self.window_rows.min(group.window_rows_max));
+    /// The inputs of the projection in the next window; `None` if no row passes.
+    fn read_window(
+        &mut self,
+        group: &mut Group,
+        unread: &UnreadRows,
+    ) -> Result<Option<RecordBatch>> {
+        let mut window = group.next_window(unread, self.window_rows.min(group.window_rows_max));
         self.filters.prepare(&self.program, &group.widths)?;
         for idx in 0..self.filters.predicates.len() {
             if window.len() > 0 && !self.filters.predicates[idx].skips(window.len()) {
@@ -250,12 +336,7 @@ impl FileReader {
             arrays.push(self.decode(*input, group, &mut window)?.to_array_with_codes(finish)?);
         }
         let options = RecordBatchOptions::new().with_row_count(Some(window.len()));
-        let batch = RecordBatch::try_new_with_options(Arc::clone(schema), arrays, &options)?;
-        let columns =
-            program.projection.iter().map(|expr| expr.evaluate(&batch)?.into_array(window.len()));
-        let (schema, columns) =
-            (Arc::clone(&program.output_schema), columns.collect::<Result<_>>()?);
-        Ok(Some(RecordBatch::try_new_with_options(schema, columns, &options)?))
+        Ok(Some(RecordBatch::try_new_with_options(Arc::clone(schema), arrays, &options)?))
     }
 
     fn apply_predicate(
@@ -317,12 +398,9 @@ impl FileReader {
 }
 
 impl Group {
-    fn next_window(&mut self, row_count: usize) -> Window {
-        if let Some(wanted) = &self.wanted {
-            self.rows.start = wanted.front().map_or(self.rows.end, |row| self.rows.end.min(*row));
-        }
-        let rows = self.rows.start..self.rows.end.min(self.rows.start + row_count);
-        self.rows.start = rows.end;
+    fn next_window(&mut self, unread: &UnreadRows, row_count: usize) -> Window {
+        let first_wanted = |wanted: &VecDeque<usize>| wanted.front().copied().unwrap_or(usize::MAX);
+        let rows = unread.take_window(self.wanted.as_ref().map_or(0, first_wanted), row_count);
         let selected = self.wanted.as_mut().map(|wanted| {
             let inside = wanted.drain(..wanted.partition_point(|row| *row < rows.end));
             UInt32Array::from_iter_values(inside.map(|row| (row - rows.start) as u32))
@@ -331,37 +409,16 @@ impl Group {
     }
 }
 
-fn selected_rows(selection: &RowSelection) -> VecDeque<usize> {
+fn selected_rows(selection: &RowSelection, within: &Range<usize>) -> VecDeque<usize> {
     let (mut rows, mut start) = (VecDeque::new(), 0);
     for selector in selection.iter() {
-        rows.extend((start..start + selector.row_count).filter(|_| !selector.skip));
-        start += selector.row_count;
+        let end = start + selector.row_count;
+        if !selector.skip {
+            rows.extend(start.max(within.start)..end.min(within.end));
+        }
+        start = end;
     }
     rows
-}
-
-/// The row groups that start in the byte range of a task, each with the number of its first row.
-pub(super) fn list_row_groups(
-    footer: &Footer,
-    file: &PartitionedFile,
-    order: Option<&(String, bool)>,
-) -> VecDeque<(usize, i64)> {
-    let groups = footer.metadata.row_groups();
-    let is_in_range = |idx: usize| {
-        if let Some(part) = file.extension::<RowGroupPart>() {
-            return idx == part.row_group;
-        }
-        let start = footer.spans[idx].start;
-        file.range.as_ref().is_none_or(|range| range.contains(start.cast_signed()))
-    };
-    let first_rows = groups.iter().scan(0_i64, |next, group| {
-        Some(std::mem::replace(next, next.saturating_add(group.num_rows())))
-    });
-    let first_rows: Vec<i64> = first_rows.collect();
-    let ordered =
-        order.and_then(|(column, is_descending)| footer.order_row_groups(column, *is_descending));
-    let indices = ordered.unwrap_or_else(|| (0..groups.len()).collect()).into_iter();
-    indices.filter(|idx| is_in_range(*idx)).map(|idx| (idx, first_rows[idx])).collect()
 }
 
 /// The number of rows that fill a batch, given the bytes per row of each column that is read.

@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, BooleanArray, UInt64Array};
-use datafusion::arrow::compute::{SortOptions, sort_to_indices};
+use datafusion::arrow::compute::{SortOptions, concat, sort_to_indices};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, SchemaRef};
 use datafusion::common::pruning::PruningStatistics;
 use datafusion::common::stats::Precision;
@@ -141,6 +141,18 @@ impl Footer {
         filter
             .prune(&RowGroupBounds { footer: self, table: filter.schema() })
             .unwrap_or_else(|_| vec![true; count])
+    }
+
+    /// A lower and an upper bound of a column in a row group, if it has both and no NULL.
+    pub fn value_range(&self, column: &Field, group: usize) -> Option<ArrayRef> {
+        let (_, leaf) = self.layout.find_column(column.name())??;
+        if null_count(self.metadata.row_group(group), leaf)? > 0 {
+            return None;
+        }
+        let bound =
+            |is_max| self.bounds(column, [self.sanitized.row_group(group)].into_iter(), is_max);
+        let range = concat(&[&bound(false)?, &bound(true)?]).ok()?;
+        (range.logical_null_count() == 0).then_some(range)
     }
 
     /// The row groups by the minimum of a column, or descending by its maximum, if it has bounds.

@@ -29,9 +29,10 @@ use parquet::arrow::RowNumber;
 use swath_exec::late_materialization::{LateColumns, LateMaterializationExec, LateOrder};
 use swath_exec::partitioned_top_n::PartitionedTopNExec;
 use swath_exec::{Expr, column_indices, remap_columns, substitute_columns};
-use swath_formats::file_bundle::{FileBundle, count_members};
+use swath_formats::file_bundle::{FileBundle, count_members, scanned_files};
+use swath_formats::file_source::FilePlan;
+use swath_formats::parquet::Footer;
 
-use super::parquet_filter_pushdown::first_footer;
 use crate::rule::OperatorRule;
 use crate::thresholds::Threshold;
 use crate::tree::Plan;
@@ -220,6 +221,12 @@ fn saves_decoding(chain: &Chain<'_>, early: &[usize], output: &[usize]) -> bool 
     let rest_len = footer.compressed_len(rest) * file_count;
     let early_len = footer.compressed_len(&early) * file_count;
     rest_len >= (REST_LEN_MIN_BYTES.get() as u64).max(early_len * REST_SHARE_MIN)
+}
+
+/// The footer of the first file, which is enough to estimate the sizes of columns.
+fn first_footer(config: &FileScanConfig) -> Option<Footer> {
+    let names = Vec::from_iter(config.file_schema().fields().iter().map(|it| it.name().clone()));
+    scanned_files(config).next()?.extension::<FilePlan>()?.footer(Some(&names)).ok()
 }
 
 /// The files of a scan, each with its index as an additional partition value: as a list, and in

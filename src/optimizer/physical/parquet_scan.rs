@@ -26,7 +26,11 @@ use swath_exec::parquet_scan::SelectiveParquetSource;
 use swath_exec::property_barrier::PropertyBarrierExec;
 use swath_formats::file_bundle::{count_members, unbundle};
 
+use crate::thresholds::Threshold;
 use crate::tree::{Plan, replace_operators};
+
+/// Several tasks decode a row group if each gets this many rows.
+const PART_ROWS_MIN: Threshold = Threshold::new(1 << 17);
 
 /// Replaces the Parquet scans that our decoder supports.
 ///
@@ -57,7 +61,8 @@ fn config_of(plan: &Plan) -> Option<&FileScanConfig> {
 
 fn replace_scan(plan: &Plan, directions: &HashMap<u64, bool>) -> Result<Option<Plan>> {
     let Some(config) = config_of(plan) else { return Ok(None) };
-    let Some(mut source) = SelectiveParquetSource::new(config)? else {
+    let Some(mut source) = SelectiveParquetSource::new(config, PART_ROWS_MIN.get() as usize)?
+    else {
         return Ok(list_all_files(config));
     };
     let order = source.dynamic_filters().find_map(|filter| {
@@ -68,9 +73,7 @@ fn replace_scan(plan: &Plan, directions: &HashMap<u64, bool>) -> Result<Option<P
     if let Some((column, is_descending)) = order {
         source.prefer_order(&column, is_descending);
     }
-    let groups = source.balanced_groups(config);
-    let config = source.into_config(config).with_file_groups(groups).build();
-    Ok(Some(DataSourceExec::from_data_source(config)))
+    Ok(Some(DataSourceExec::from_data_source(source.into_config(config).build())))
 }
 
 /// The scan without its bundles, if it has some that its source cannot open.

@@ -30,6 +30,7 @@ use swath_exec::input_order::{
     OrderNeed, is_full_sort, is_pipelined, order_need, waits_for_all, windows,
 };
 use swath_exec::ordered_coalesce::{HEAD_ROWS_MAX, MorselExec, OrderedCoalesceExec, file_scan};
+use swath_exec::parquet_scan::divide_row_groups;
 use swath_exec::shared_subplan::SharedSubplanExec;
 
 use crate::trace;
@@ -179,7 +180,7 @@ impl Rewriter {
                 DataSourceExec::from_data_source(merged)
             }
             Some(config) if config.limit.is_none_or(|count| count > HEAD_ROWS_MAX) => {
-                MorselExec::from_files(config)
+                MorselExec::from_files(divide_row_groups(config).as_ref().unwrap_or(config))
             }
             None if let Some(shared) = plan.downcast_ref::<SharedSubplanExec>() => {
                 Arc::new(shared.new_consumer(1))
@@ -252,6 +253,9 @@ pub(super) fn is_round_robin(plan: &Plan) -> bool {
 
 /// Keeps a task that has finished from taking files of another.
 fn pin_files(source: &Plan) -> Plan {
+    let divided = file_scan(source).and_then(divide_row_groups);
+    let source =
+        &divided.map_or_else(|| Arc::clone(source), |it| DataSourceExec::from_data_source(it));
     source.with_preserve_order(true).unwrap_or_else(|| Arc::clone(source))
 }
 
