@@ -33,6 +33,7 @@ use swath_common::normalized_key::normalize;
 use swath_common::selection::set_indices;
 use swath_common::string_view;
 
+use super::expr::accelerate;
 use super::hash_aggregate::group_ids::GroupIds;
 use super::spill::{Batches, LowMemoryMode, MemoryBudget};
 
@@ -274,8 +275,9 @@ struct TopNState {
 
 impl TopNState {
     fn new(plan: &PartitionedTopNExec, context: &TaskContext) -> Result<Self> {
+        let order = accelerate(&plan.order.expr, &plan.input.schema())?;
         Ok(TopNState {
-            order: plan.order.clone(),
+            order: PhysicalSortExpr::new(order, plan.order.options),
             limit: plan.limit,
             batch_size: context.session_config().batch_size(),
             groups: GroupIds::new(&plan.keys, &plan.input.schema())?,

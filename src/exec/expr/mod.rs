@@ -37,12 +37,29 @@ pub(crate) fn is_wrapper(expr: &Expr) -> bool {
         || expr.is::<SubstringSearchExpr>()
 }
 
-/// The same expression with faster forms of its parts, for an operator of a finished plan.
+/// The same expression with faster forms of its parts. Every operator of a finished plan evaluates
+/// its expressions in this form.
 ///
 /// # Errors
 /// When a column is not in the schema.
 pub fn accelerate(expr: &Expr, schema: &SchemaRef) -> Result<Expr> {
+    if expr.children().is_empty() {
+        return Ok(Arc::clone(expr));
+    }
     with_fast_parts(memoize::memoize_expensive_parts(expr, schema)?, schema)
+}
+
+/// [`accelerate`] for each of several expressions.
+pub(crate) fn accelerate_all(exprs: &[Expr], schema: &SchemaRef) -> Result<Vec<Expr>> {
+    exprs.iter().map(|expr| accelerate(expr, schema)).collect()
+}
+
+/// [`accelerate`] for the filter of a join, whose conjuncts are also ordered.
+pub(crate) fn accelerate_predicate(predicate: &Expr, schema: &SchemaRef) -> Result<Expr> {
+    match conjunction::ConjunctionExpr::new(predicate, schema)? {
+        Some(ordered) => accelerate(&(Arc::new(ordered) as Expr), schema),
+        None => accelerate(predicate, schema),
+    }
 }
 
 /// Adds substring searches and kernels.

@@ -13,6 +13,7 @@ use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::metrics::Time;
 
 use crate::Expr;
+use crate::expr::accelerate;
 
 /// The index of a column, and its order.
 pub(super) type KeyColumn = (usize, SortOptions);
@@ -26,17 +27,17 @@ pub(super) struct SortKeys {
 }
 
 impl SortKeys {
-    pub(super) fn new(order: &LexOrdering, schema: SchemaRef, time: Time) -> Self {
+    pub(super) fn new(order: &LexOrdering, schema: SchemaRef, time: Time) -> Result<Self> {
         let (mut columns, mut computed) = (Vec::new(), Vec::new());
         for key in order.iter() {
             if let Some(column) = key.expr.downcast_ref::<Column>() {
                 columns.push((column.index(), key.options));
             } else {
                 columns.push((schema.fields().len() + computed.len(), key.options));
-                computed.push(Arc::clone(&key.expr));
+                computed.push(accelerate(&key.expr, &schema)?);
             }
         }
-        SortKeys { columns, time, computed, schema }
+        Ok(SortKeys { columns, time, computed, schema })
     }
 
     /// Columns in ascending order with NULLs first, for batches that need no [`Self::append_to`].

@@ -93,7 +93,7 @@ impl ExecutionPlan for SortedMergeExec {
         }
         let metrics = BaselineMetrics::new(&self.metrics, partition);
         let time = metrics.elapsed_compute().clone();
-        let keys = Arc::new(SortKeys::new(self.merge.expr(), self.schema(), time));
+        let keys = Arc::new(SortKeys::new(self.merge.expr(), self.schema(), time)?);
         let mut inputs: Vec<Batches> = Vec::with_capacity(partition_count);
         for index in 0..partition_count {
             let batches = spawn_buffered(input.execute(index, Arc::clone(&context))?, 1);

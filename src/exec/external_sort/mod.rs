@@ -134,7 +134,7 @@ impl ExecutionPlan for ExternalSortExec {
         context: Arc<TaskContext>,
     ) -> Result<SendableRecordBatchStream> {
         let metrics = BaselineMetrics::new(&self.metrics, partition);
-        let keys = SortKeys::new(self.order(), self.schema(), metrics.elapsed_compute().clone());
+        let keys = SortKeys::new(self.order(), self.schema(), metrics.elapsed_compute().clone())?;
         let top_n = TopN::for_sort(&self.sort, &self.bound)?;
         let spilled = SpillMetrics::new(&self.metrics, partition);
         let sorter = Sorter::new(Arc::new(keys), top_n, Arc::clone(&context), spilled);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch};
-use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::common::Result;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
@@ -11,6 +11,7 @@ use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group
 use datafusion::physical_plan::aggregates::order::GroupOrdering;
 
 use super::group_keys::GroupKeys;
+use crate::expr::accelerate_all;
 
 /// Numbers the distinct values of key expressions from 0.
 pub(crate) struct GroupIds {
@@ -29,7 +30,7 @@ enum Table {
 impl GroupIds {
     /// # Errors
     /// If the keys do not fit the schema.
-    pub(crate) fn new(keys: &[Arc<dyn PhysicalExpr>], schema: &Schema) -> Result<Self> {
+    pub(crate) fn new(keys: &[Arc<dyn PhysicalExpr>], schema: &SchemaRef) -> Result<Self> {
         let types: Vec<DataType> =
             keys.iter().map(|key| key.data_type(schema)).collect::<Result<_>>()?;
         let table = if types.is_empty() {
@@ -41,7 +42,7 @@ impl GroupIds {
                 types.into_iter().map(|data_type| Field::new("key", data_type, true)).collect();
             Table::General(new_group_values(Arc::new(Schema::new(fields)), &GroupOrdering::None)?)
         };
-        Ok(GroupIds { keys: keys.to_vec(), table, ids: Vec::new() })
+        Ok(GroupIds { keys: accelerate_all(keys, schema)?, table, ids: Vec::new() })
     }
 
     /// Returns the id of each row, and the number of groups so far.

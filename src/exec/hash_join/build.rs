@@ -137,8 +137,9 @@ pub(super) async fn build(join: JoinContext, partition: usize) -> Result<Build> 
 /// Completes the filter of the probe side. Without `keys`, it keeps all rows.
 fn update_dynamic_filter(spec: &Spec, keys: &[ArrayRef]) -> Result<()> {
     let join = &spec.join;
-    let own_count = join.on().len();
-    let keys = &keys[..keys.len().min(own_count)];
+    // Pruning needs the keys as they were written.
+    let probe_keys = Vec::from_iter(join.on().iter().map(|(_, probe)| Arc::clone(probe)));
+    let keys = &keys[..keys.len().min(probe_keys.len())];
     let can_filter = join.null_equality() == NullEquality::NullEqualsNothing
         && !join.null_aware
         && !spec.is_partitioned()
@@ -146,7 +147,7 @@ fn update_dynamic_filter(spec: &Spec, keys: &[ArrayRef]) -> Result<()> {
     for filter in join.dynamic_expressions_produced() {
         let Some(filter) = filter.downcast_ref::<DynamicFilterPhysicalExpr>() else { continue };
         filter.update(match can_filter {
-            true => build_filter(&spec.probe_keys[..own_count], &join.right().schema(), keys)?,
+            true => build_filter(&probe_keys, &join.right().schema(), keys)?,
             false => lit(true),
         })?;
         filter.mark_complete();

@@ -12,6 +12,7 @@
 
 mod alternatives;
 mod build;
+mod early_builds;
 mod index;
 mod key_filter;
 mod keys;
@@ -36,7 +37,7 @@ use datafusion::physical_plan::joins::utils::{ColumnIndex, build_join_schema};
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::limit::LocalLimitExec;
 use datafusion::physical_plan::metrics::{
-    BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics, Time,
+    BaselineMetrics, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet, SpillMetrics, Time,
 };
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
@@ -54,7 +55,7 @@ pub(crate) use self::key_filter::KeyFilterExpr;
 use self::keys::KeyEncoder;
 use self::task::{ProbePass, Task};
 use super::Expr;
-use super::expr::conjunction::ConjunctionExpr;
+use super::expr::{accelerate_all, accelerate_predicate};
 use super::spill::{Batches, sort_stream};
 
 type Plan = Arc<dyn ExecutionPlan>;
@@ -85,20 +86,17 @@ impl Spec {
         if let Some(projection) = &join.projection {
             outputs = projection.iter().map(|idx| outputs[*idx].clone()).collect();
         }
-        let predicate = join.filter().map(|filter| -> Result<Expr> {
-            let ordered = ConjunctionExpr::new(filter.expression(), filter.schema())?;
-            Ok(ordered.map_or_else(|| Arc::clone(filter.expression()), |it| Arc::new(it) as Expr))
-        });
+        let predicate = join.filter().map(|it| accelerate_predicate(it.expression(), it.schema()));
         let predicate = predicate.transpose()?;
         let own =
             join.on().iter().cloned().map(|(build, probe)| (build, probe, join.null_equality()));
-        let (build_keys, probe_keys, nulls) =
+        let (build_keys, probe_keys, nulls): (Vec<_>, Vec<_>, _) =
             own.chain(join.filter().into_iter().flat_map(find_further_keys)).collect();
         let alternatives = join.filter().and_then(find_alternatives);
         Ok(Spec {
+            build_keys: accelerate_all(&build_keys, &join.left().schema())?,
+            probe_keys: accelerate_all(&probe_keys, &join.right().schema())?,
             join,
-            build_keys,
-            probe_keys,
             nulls,
             predicate,
             alternatives,
@@ -183,6 +181,7 @@ impl JoinContext {
             Build::InMemory(build)
                 if build.row_count == 0 && !self.spec.keeps_unmatched_probe_rows() =>
             {
+                early_builds::cancel(&self.spec);
                 Ok(futures::stream::empty().boxed())
             }
             Build::InMemory(build) => {
@@ -206,10 +205,16 @@ impl JoinContext {
 /// The operator.
 pub(crate) struct SharedHashJoinExec {
     spec: Arc<Spec>,
-    /// The build side, and how many tasks have it. The last one takes it, so that it is freed when
-    /// the tasks end.
-    build: Mutex<(Option<SharedBuild>, usize)>,
+    build: Mutex<BuildSlot>,
     metrics: ExecutionPlanMetricsSet,
+}
+
+/// The build side, and how many tasks have it. The last one takes it, so that it is freed when the
+/// tasks end.
+#[derive(Default)]
+struct BuildSlot {
+    build: Option<SharedBuild>,
+    task_count: usize,
 }
 
 /// Our operator for one of DataFusion's hash joins, if it supports that join.
@@ -247,6 +252,15 @@ impl SharedHashJoinExec {
         let (spec, metrics) =
             (Arc::new(Spec::new(join, runs_all_partitions)?), ExecutionPlanMetricsSet::new());
         Ok(Arc::new(SharedHashJoinExec { spec, build: Mutex::default(), metrics }))
+    }
+
+    fn context(&self, partition: usize, task: Arc<TaskContext>) -> JoinContext {
+        JoinContext {
+            spec: Arc::clone(&self.spec),
+            task,
+            time: MetricBuilder::new(&self.metrics).elapsed_compute(partition),
+            spills: SpillMetrics::new(&self.metrics, partition),
+        }
     }
 
     /// The hash join that a plan is, or that it replaces.
@@ -319,17 +333,19 @@ impl ExecutionPlan for SharedHashJoinExec {
         context: Arc<TaskContext>,
     ) -> Result<SendableRecordBatchStream> {
         let metrics = BaselineMetrics::new(&self.metrics, partition);
-        let join = JoinContext {
-            spec: Arc::clone(&self.spec),
-            task: context,
-            time: metrics.elapsed_compute().clone(),
-            spills: SpillMetrics::new(&self.metrics, partition),
+        let join = self.context(partition, context);
+        let start = || {
+            let join = join.clone();
+            let build = async move {
+                early_builds::start(&join.spec, &join.task)?;
+                build::build(join, partition).await
+            };
+            build.map_err(Arc::new).boxed().shared()
         };
-        let mut shared = self.build.lock();
-        let start = || build::build(join.clone(), partition).map_err(Arc::new).boxed().shared();
-        let build = shared.0.take().unwrap_or_else(start);
-        let count = (shared.1 + 1) % self.spec.task_count();
-        *shared = ((count > 0).then(|| build.clone()), count);
+        let mut slot = self.build.lock();
+        let build = slot.build.take().unwrap_or_else(start);
+        slot.task_count = (slot.task_count + 1) % self.spec.task_count();
+        slot.build = (slot.task_count > 0).then(|| build.clone());
         let batches = join.run(build, partition).try_flatten_stream();
         let batches = batches.inspect_ok(move |batch| metrics.record_output(batch.num_rows()));
         // One probe batch can give any number of output batches.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, RecordBatch};
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
-use datafusion::common::cast::as_boolean_array;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::utils::normalize_float_zero;
 use datafusion::common::{JoinSide, JoinType, NullEquality, Result};
@@ -22,6 +21,8 @@ use swath_common::comparison_key::sort_key;
 use swath_common::traverse::Traverse;
 
 use super::band::parse_band;
+use crate::expr::accelerate;
+use crate::expr::conjunction::holds;
 use crate::remap_columns;
 
 type Expr = Arc<dyn PhysicalExpr>;
@@ -63,12 +64,19 @@ pub(super) struct Operand {
 }
 
 impl Operand {
+    fn accelerate(&mut self, input: &SchemaRef) -> Result<()> {
+        for expr in std::iter::once(&mut self.value).chain(&mut self.guard) {
+            *expr = accelerate(expr, input)?;
+        }
+        Ok(())
+    }
+
     /// The values, and the rows for which the guard is true.
     pub(super) fn evaluate(
         &self,
         batch: &RecordBatch,
     ) -> Result<(ArrayRef, Option<BooleanBuffer>)> {
-        let guard = self.guard.as_ref().map(|guard| true_rows(guard, batch)).transpose()?;
+        let guard = self.guard.as_ref().map(|guard| holds(guard, batch)).transpose()?;
         Ok((comparable_values(&self.value, batch)?, guard))
     }
 }
@@ -76,16 +84,6 @@ impl Operand {
 /// Evaluates an expression, with 0.0 for -0.0 as in DataFusion's comparisons.
 fn comparable_values(expr: &Expr, batch: &RecordBatch) -> Result<ArrayRef> {
     Ok(normalize_float_zero(&expr.evaluate(batch)?.into_array(batch.num_rows())?))
-}
-
-/// The rows for which a predicate is true.
-pub(super) fn true_rows(predicate: &Expr, batch: &RecordBatch) -> Result<BooleanBuffer> {
-    let result = predicate.evaluate(batch)?.into_array(batch.num_rows())?;
-    let result = as_boolean_array(&result)?;
-    Ok(match result.nulls() {
-        Some(nulls) => result.values() & nulls.inner(),
-        None => result.values().clone(),
-    })
 }
 
 impl JoinSpec {
@@ -151,6 +149,14 @@ impl JoinSpec {
         if inequalities.is_empty() {
             return Ok(None);
         }
+        for inequality in &mut inequalities {
+            inequality.build.accelerate(&build)?;
+            inequality.probe.accelerate(&probe)?;
+        }
+        let fast_key = |(left, right): &(Expr, Expr)| {
+            Ok((accelerate(left, &build)?, accelerate(right, &probe)?))
+        };
+        let on = on.iter().map(fast_key).collect::<Result<_>>()?;
         let others = conjuncts.iter().enumerate().filter(|(idx, _)| !indexed.contains(idx));
         let residual = conjunction_opt(others.map(|(_, conjunct)| Arc::clone(conjunct)));
         let (_, columns) = build_join_schema(&build, &probe, &join_type);
@@ -161,7 +167,7 @@ impl JoinSpec {
         Ok(Some(JoinSpec {
             join_type,
             null_equality,
-            on: on.to_vec(),
+            on,
             inequalities,
             filter: narrow_filter(filter.expression(), filter)?,
             residual: residual.map(|residual| narrow_filter(&residual, filter)).transpose()?,
@@ -281,5 +287,5 @@ fn narrow_filter(predicate: &Expr, filter: &JoinFilter) -> Result<JoinFilter> {
     let fields = used.iter().map(|idx| filter.schema().field(*idx).clone().with_nullable(true));
     let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
     let sources = used.iter().map(|idx| filter.column_indices()[*idx].clone()).collect();
-    Ok(JoinFilter::new(remap_columns(predicate, &used)?, sources, schema))
+    Ok(JoinFilter::new(accelerate(&remap_columns(predicate, &used)?, &schema)?, sources, schema))
 }

@@ -14,8 +14,9 @@ use datafusion::common::{JoinSide, JoinType, Result, internal_err};
 use datafusion::physical_plan::joins::utils::ColumnIndex;
 use swath_common::values::dictionary_codes::take_with_codes;
 
-use super::condition::{JoinSpec, true_rows};
+use super::condition::JoinSpec;
 use super::index::{Cursor, RangeIndex};
+use crate::expr::conjunction::holds;
 
 /// How a probe produces its output.
 #[derive(Clone, Copy)]
@@ -143,7 +144,7 @@ impl Probe {
             (index, &build_rows),
             (&self.batch, &probe_rows),
         )?;
-        let kept = true_rows(filter.expression(), &pairs)?;
+        let kept = holds(filter.expression(), &pairs)?;
         Ok(kept.set_indices().map(|pair| (positions[pair], probe_rows.value(pair))).unzip())
     }
 

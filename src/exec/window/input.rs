@@ -11,6 +11,7 @@ use datafusion::physical_expr::expressions::Column;
 use swath_common::string_view;
 
 use crate::YieldTimer;
+use crate::expr::accelerate;
 use crate::spill::MemoryBudget;
 
 /// The batch of every 256th row is stored, so that a row is located without a search.
@@ -77,6 +78,7 @@ impl Input {
 
     /// The values of an expression, one array for each batch.
     pub(super) async fn evaluate(&self, expr: &Arc<dyn PhysicalExpr>) -> Result<Vec<ArrayRef>> {
+        let expr = accelerate(expr, self.batches[0].schema_ref())?;
         let mut timer = YieldTimer::new();
         let mut arrays = Vec::with_capacity(self.batches.len());
         for batch in &self.batches {
