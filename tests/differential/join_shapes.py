@@ -15,5 +15,5 @@ SHAPES = {
     "joins in a scalar subquery": Shape("SELECT count(*) FROM $sales WHERE qty < (SELECT max(a.qty) FROM $sales a, $items b, $items c WHERE a.item = b.item AND b.item = c.item AND c.qty «= 1|> 3»)", SMALL),
     "band join": Shape(f"{PAIRS} {BAND} «|AND a.store = b.store»", SMALL),
     "band join of variable width": Shape(f"{PAIRS} «abs(a.item - b.item) < «a|b».qty|abs(a.price - b.price) <= «a|b».price * 0.01|abs(a.odd - b.odd) «<|<=» «a|b».odd» «|AND a.store = b.store»", SMALL),
-    "lateral top-n": Shape("SELECT a.item, l.id FROM $items a, LATERAL (SELECT id FROM $sales b WHERE b.item = a.item ORDER BY price «|DESC», id LIMIT «1|3» «|OFFSET 2») l", SMALL),
+    "lateral top-n": Shape("SELECT a.item, l.id FROM $items a, LATERAL (SELECT id FROM $sales b WHERE b.item = a.item ORDER BY price «|DESC», id LIMIT «1|3» «|OFFSET 2») l «|WHERE a.qty > 10|WHERE a.tag IS NULL OR l.id > 9|WHERE a.item % 3 = 0 AND a.qty < 30»", SMALL),
 }  # fmt: skip

@@ -19,6 +19,7 @@
 mod domain;
 mod grouping_sets;
 mod join_conditions;
+mod outer_filters;
 pub(crate) mod outer_refs;
 mod scalar_subquery;
 
@@ -42,6 +43,7 @@ use datafusion::logical_expr::{
 use datafusion::optimizer::AnalyzerRule;
 use domain::{Domain, OuterRows};
 use join_conditions::has_subquery;
+use outer_filters::{filter_early, filter_lateral_inputs};
 use outer_refs::{has_plain_filters, is_simple_scalar_subquery};
 pub(crate) use scalar_subquery::rewrite_in_as_counts;
 use scalar_subquery::{always_has_a_row, enforce_single_row, rewrite_as_counts, rewrite_predicate};
@@ -72,6 +74,7 @@ impl AnalyzerRule for Decorrelate {
         }
         let mut decorrelator =
             Decorrelator { name_count: 0, last_marker_id: cte_marker::last_id(&plan)? };
+        let plan = plan.transform_up_deep(filter_lateral_inputs)?.data;
         plan.transform_up_deep(|node| decorrelator.rewrite_node(node.recompute_schema()?)).data()
     }
 }
@@ -111,7 +114,11 @@ impl Decorrelator {
         let can_stay = is_filter || matches!(plan, LogicalPlan::Projection(_));
         // DataFusion supports subqueries in no other nodes.
         let supports_subqueries = can_stay || matches!(plan, LogicalPlan::Aggregate(_));
-        let mut outer = OuterRows::new(plan.inputs()[0].clone());
+        let (unfiltered, name_count) = (plan.inputs()[0].clone(), self.name_count);
+        let mut outer = OuterRows::new(match &plan {
+            LogicalPlan::Filter(filter) => filter_early(unfiltered.clone(), &filter.predicate)?,
+            _ => unfiltered.clone(),
+        });
         let within = Arc::clone(outer.base.schema());
         let names = NamePreserver::new(&plan);
         let changed = plan.map_expressions(|expr| {
@@ -141,7 +148,8 @@ impl Decorrelator {
             })?;
             Ok(Transformed::yes(name.restore(expr.data)))
         })?;
-        let input = outer.into_plan()?;
+        // Each domain has generated names.
+        let input = if self.name_count == name_count { unfiltered } else { outer.into_plan()? };
         let changed = match changed.data {
             LogicalPlan::Distinct(Distinct::On(on)) => {
                 LogicalPlan::Distinct(Distinct::On(DistinctOn { input: Arc::new(input), ..on }))

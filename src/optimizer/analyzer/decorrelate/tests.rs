@@ -184,3 +184,20 @@ fn simple_subqueries_are_left_to_datafusion() {
         assert_unchanged(tester.bind(sql), decorrelate);
     }
 }
+
+#[test]
+fn a_domain_has_only_the_outer_rows_that_pass_the_filter() {
+    let first = "SELECT p.id FROM products p WHERE p.id > n.id ORDER BY p.id LIMIT 1";
+    for (from, rows) in [
+        (format!(", LATERAL ({first}) l WHERE n.id > 1 AND l.id > 0"), "2"),
+        (format!("LEFT JOIN LATERAL ({first}) l ON true, LATERAL ({first}) m WHERE n.id > 1"), "2"),
+        (format!("WHERE n.id > 1 AND ({first}) = 4"), "2"),
+    ] {
+        let plans = rewrite(&format!("SELECT n.id FROM nations n {from}"), rows);
+        let lines =
+            Vec::from_iter(plans.split("-- after").last().expect("a plan").lines().map(str::trim));
+        for scan in lines.windows(3).filter(|lines| lines[2] == "TableScan: nations") {
+            assert_eq!(scan[0], "Filter: n.id > Int64(1)", "{plans}");
+        }
+    }
+}
