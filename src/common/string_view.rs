@@ -13,6 +13,7 @@ use datafusion::arrow::datatypes::{BinaryViewType, ByteViewType, DataType, Strin
 use datafusion::arrow::error::ArrowError;
 
 use super::overlay::overwrite;
+use super::string_store::prefetch_string;
 
 /// The longest value that a view holds itself.
 pub const INLINE_LEN_MAX: usize = 12;
@@ -99,6 +100,18 @@ pub fn scatter_strings(
     }
     // SAFETY: each view is empty or that of a part, shifted to where the part's buffers start.
     Some(unsafe { array_from_valid_views(views.into(), buffers.into(), nulls) })
+}
+
+/// Starts to load the long values of a batch that was gathered from a large array of views.
+pub fn prefetch_strings(array: &dyn Array) {
+    let (views, buffers) = match (array.as_string_view_opt(), array.as_binary_view_opt()) {
+        (Some(strings), _) => (strings.views(), strings.data_buffers()),
+        (_, Some(bytes)) => (bytes.views(), bytes.data_buffers()),
+        _ => return,
+    };
+    if !buffers.is_empty() {
+        views.iter().for_each(|view| prefetch_string(buffers, *view));
+    }
 }
 
 /// Copies the strings or bytes of a view array into new buffers if the current ones are more than

@@ -3,11 +3,11 @@
 //! Codes in a small or dense range are a bitmap, in which the rank of a bit identifies its key.
 //! That takes a fraction of the memory of a hash table, and keeps neighboring keys together.
 
-use std::hint::{black_box, select_unpredictable};
+use std::hint::select_unpredictable;
 use std::ops::Range;
 
 use datafusion::common::Result;
-use swath_common::cpu::with_best_instructions;
+use swath_common::cpu::{prefetch, with_best_instructions};
 use swath_common::parallel::{fill_in_parallel, map_in_parallel, split_rows};
 
 use super::keys::{NO_CODE, scramble};
@@ -258,27 +258,56 @@ fn search(slots: &[u64], hash: u64, is_it: impl Fn(usize) -> bool) -> Result<u32
     }
 }
 
+/// Each pass requests the memory that the next one reads, so that the cache misses overlap.
 fn find_hashed(shards: &[Vec<u64>], codes: &[u64], wanted: &[u64], ids: &mut [u32]) {
-    // Loads without branches between them overlap their cache misses. Only the rows whose first
-    // slot is taken need a search.
-    let (mut candidates, mut count) = ([(0, 0, 0); STRIDE], 0_usize);
+    let slots_of = |hash: u64| &shards[scale(hash, shards.len())][..];
+    if shards.len() > 1 {
+        for hash in wanted.iter().copied().map(scramble) {
+            let slots = slots_of(hash);
+            prefetch(slots, scale(hash >> 32, slots.len()));
+        }
+    }
+    // Only the rows whose first slot is taken need a search.
+    let (mut candidates, mut count) = ([(0, 0); STRIDE], 0_usize);
     for (row, code) in wanted.iter().enumerate() {
         let hash = scramble(*code);
-        let slots = &shards[scale(hash, shards.len())];
+        let slots = slots_of(hash);
         let slot = slots[scale(hash >> 32, slots.len())];
-        candidates[count % STRIDE] = (row, hash, slot as u32);
+        candidates[count % STRIDE] = (row, hash);
         count = count.wrapping_add(usize::from((slot != 0) & (*code != NO_CODE)));
     }
-    let candidates = &candidates[..count];
-    if shards.len() > 1 {
-        black_box(
-            candidates
-                .iter()
-                .fold(0, |all, (_, _, entry)| all ^ codes[entry.wrapping_sub(1) as usize]),
-        );
+    for &(row, hash) in &candidates[..count] {
+        if let Ok(id) = search(slots_of(hash), hash, |_| true) {
+            prefetch(codes, id as usize);
+            ids[row] = id;
+        }
     }
-    for &(row, hash, _) in candidates {
-        let slots = &shards[scale(hash, shards.len())];
-        ids[row] = search(slots, hash, |known| codes[known] == wanted[row]).unwrap_or(NO_KEY);
+    // Two codes rarely share the half of a hash that a slot has.
+    for &(row, hash) in &candidates[..count] {
+        if codes.get(ids[row] as usize).is_some_and(|code| *code != wanted[row]) {
+            let is_it = |known: usize| codes[known] == wanted[row];
+            ids[row] = search(slots_of(hash), hash, is_it).unwrap_or(NO_KEY);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashMap;
+
+    use super::*;
+
+    #[test]
+    fn codes_that_share_the_tag_of_a_slot_are_told_apart() -> Result<()> {
+        let mut seen = HashMap::new();
+        let (one, other) = (0..)
+            .map(|number: u64| number * number)
+            .find_map(|code| Some((seen.insert(scramble(code) & TAG_BITS, code)?, code)))
+            .expect("a collision");
+        let find = |codes| JoinIndex::new(codes, None, 1).map(|index| index.find(&[one, other]));
+        assert_eq!(find(vec![one, other])?, [0, 1]);
+        assert_eq!(find(vec![other, one])?, [1, 0]);
+        assert_eq!(find(vec![one])?, [0, NO_KEY]);
+        Ok(())
     }
 }

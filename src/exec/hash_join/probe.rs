@@ -17,7 +17,7 @@ use datafusion::logical_expr::Operator;
 use datafusion::physical_expr_common::datum::compare_op_for_nested;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::utils::ColumnIndex;
-use swath_common::string_view::release_unused_buffers;
+use swath_common::string_view::{prefetch_strings, release_unused_buffers};
 use swath_common::values::dictionary_codes::take_with_codes;
 
 use super::Spec;
@@ -231,6 +231,7 @@ impl Probe {
         for (build_key, probe_key) in build.keys.iter().zip(&self.keys) {
             let (left, right) =
                 (take(build_key, &build_rows, None)?, take(probe_key, &probe_rows, None)?);
+            prefetch_strings(&left);
             let equal = match left.data_type().is_nested() {
                 true => compare_op_for_nested(Operator::IsNotDistinctFrom, &left, &right)?,
                 false => not_distinct(&left, &right)?,
