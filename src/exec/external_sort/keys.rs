@@ -16,7 +16,7 @@ use crate::Expr;
 use crate::expr::accelerate;
 
 /// The index of a column, and its order.
-pub(super) type KeyColumn = (usize, SortOptions);
+pub(crate) type KeyColumn = (usize, SortOptions);
 
 pub(super) struct SortKeys {
     pub(super) columns: Vec<KeyColumn>,

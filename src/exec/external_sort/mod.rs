@@ -8,7 +8,7 @@ mod blocking;
 mod keys;
 mod merge;
 mod merge_exec;
-mod permutation;
+pub(crate) mod permutation;
 mod run;
 mod sorter;
 #[cfg(test)]

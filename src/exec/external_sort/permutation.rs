@@ -9,18 +9,16 @@ use datafusion::arrow::compute::{SortOptions, concat};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::Result;
-use swath_common::normalized_key::{self, leading_bytes, normalize, null_word};
+use swath_common::normalized_key::{self, normalize, null_word};
 
 use super::keys::KeyColumn;
-use crate::window::sort::sort_by_words;
+use crate::window::sort::{BYTES_PER_WORD, bytes_word, sort_by_words};
 
 /// The working memory for each row that is being sorted.
 pub(super) const SCRATCH_BYTES_PER_ROW: usize = 48;
-/// A word holds this many bytes of a string. Its last byte records how many of them exist.
-const BYTES_PER_WORD: usize = 7;
 
 /// The first `limit` rows in sorted order, numbered across the batches.
-pub(super) fn sorted_rows(
+pub(crate) fn sorted_rows(
     batches: &[RecordBatch],
     keys: &[KeyColumn],
     limit: usize,
@@ -138,13 +136,6 @@ impl Permutation {
             start += equal.len();
         }
     }
-}
-
-/// The last byte is never 0 or 255, so the word differs from that of NULL.
-#[inline]
-fn bytes_word(bytes: &[u8], options: SortOptions) -> u64 {
-    let word = (leading_bytes(bytes) & !0xff) | (bytes.len().min(BYTES_PER_WORD + 1) as u64 + 1);
-    if options.descending { !word } else { word }
 }
 
 fn common_prefix_len<'a>(mut values: impl Iterator<Item = &'a [u8]>) -> usize {

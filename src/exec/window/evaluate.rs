@@ -5,7 +5,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, BooleanArray, RecordBatch, RecordBatchOptions, StructArray,
 };
-use datafusion::arrow::compute::{SortColumn, cast, is_not_null, lexsort_to_indices, take};
+use datafusion::arrow::compute::{cast, is_not_null, take};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::{DataFusionError, Result, ScalarValue, internal_err};
@@ -26,6 +26,7 @@ use super::sort::{Chunk, KeyPart, group_by_id, group_by_range};
 use super::{OutputOrder, Window, kernels};
 use crate::YieldTimer;
 use crate::concat::concat_in_parallel;
+use crate::external_sort::permutation::sorted_rows;
 use crate::hash_aggregate::group_ids::GroupIds;
 
 /// A chunk has at least this many rows, unless it is the last one.
@@ -164,11 +165,12 @@ impl Partitions {
         let mut columns = Vec::new();
         for key in keys {
             let arrays = input.evaluate(&key.expr).await?;
-            let values = gather(arrays.len(), |batch| &arrays[batch], &locations)?;
-            columns.push(SortColumn { values, options: Some(key.options) });
+            columns.push(("key", gather(arrays.len(), |batch| &arrays[batch], &locations)?));
         }
+        let keys = Vec::from_iter(keys.iter().map(|key| key.options).enumerate());
+        let sorted = sorted_rows(&[RecordBatch::try_from_iter(columns)?], &keys, usize::MAX)?;
         let mut ranks = samples;
-        for (rank, id) in lexsort_to_indices(&columns, None)?.values().iter().enumerate() {
+        for (rank, id) in sorted.iter().enumerate() {
             ranks[*id as usize] = rank as u32;
         }
         Ok(self.ids.iter().map(|id| ranks[*id as usize]).collect())

@@ -10,14 +10,15 @@ use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
-use swath_common::normalized_key::{self, normalize, null_word};
+use swath_common::normalized_key::{self, leading_bytes, normalize, null_word};
 use swath_common::parallel::{fill_in_parallel, map_in_parallel, split_into, split_rows};
 use swath_common::window::frames::Partition;
 
 const INSERTION_SORT_ROWS_MAX: usize = 16;
-/// A word of a string has this many of its bytes; its last byte records how many remain.
-const STRING_BYTES_PER_WORD: usize = 7;
-const STRING_CONTINUES: u8 = STRING_BYTES_PER_WORD as u8 + 2;
+/// A word holds this many bytes of a string. Its last byte records how many of them exist.
+pub(crate) const BYTES_PER_WORD: usize = 7;
+/// The last byte of the word of a string that has more bytes.
+const STRING_CONTINUES: u8 = BYTES_PER_WORD as u8 + 2;
 /// Sorted runs of this average length are worth merging.
 const RUN_LEN_MIN: usize = 64;
 const BUCKETS_MAX: usize = 1024;
@@ -75,7 +76,10 @@ impl KeyPart {
     fn word(&self, row: usize, depth: usize) -> u64 {
         match self {
             KeyPart::Words(words) => words[row],
-            KeyPart::Strings(strings, options) => string_word(strings, *options, row, depth),
+            KeyPart::Strings(strings, options) if strings.is_null(row) => null_word(*options),
+            KeyPart::Strings(strings, options) => {
+                bytes_word(&strings.value(row).as_bytes()[depth * BYTES_PER_WORD..], *options)
+            }
         }
     }
 
@@ -89,17 +93,9 @@ impl KeyPart {
 }
 
 /// The last byte is never 0 or 255, so the word differs from that of NULL.
-fn string_word(strings: &StringViewArray, options: SortOptions, row: usize, depth: usize) -> u64 {
-    if strings.is_null(row) {
-        return null_word(options);
-    }
-    let rest = &strings.value(row).as_bytes()[depth * STRING_BYTES_PER_WORD..];
-    let word = match rest.first_chunk::<8>() {
-        Some(bytes) => (u64::from_be_bytes(*bytes) & !0xff) | u64::from(STRING_CONTINUES),
-        None => rest.iter().enumerate().fold(rest.len() as u64 + 1, |word, (index, byte)| {
-            word | (u64::from(*byte) << (56 - 8 * index))
-        }),
-    };
+#[inline]
+pub(crate) fn bytes_word(bytes: &[u8], options: SortOptions) -> u64 {
+    let word = (leading_bytes(bytes) & !0xff) | (bytes.len().min(BYTES_PER_WORD + 1) as u64 + 1);
     if options.descending { !word } else { word }
 }
 
