@@ -81,6 +81,15 @@ def measure(build: Any, job: Job) -> tuple[Usage, list[Any]]:
     return Usage(result.seconds, cpu_s, after.ru_minflt - before.ru_minflt, result.peak), result.rows
 
 
+def reload(program: str) -> None:
+    """How a program came into the page cache changes the time of each query by up to 10 ms."""
+    with open(program, "rb", buffering=0) as file:
+        os.fsync(file.fileno())
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        while file.read(1 << 20):
+            pass
+
+
 def take_least(runs: list[Usage]) -> Usage:
     return Usage(*map(min, zip(*runs, strict=True)))
 
@@ -128,12 +137,18 @@ def main() -> None:
     jobs = list(select_jobs(options.only, options.held_out))
     if not jobs:
         sys.exit(f"error: no query is selected; the suites are {', '.join(group for group, *_ in SAMPLE)}")
-    builds = [engines.Swath("swath", program, None) for program in (options.before, options.after)]
+    programs = (options.before, options.after)
+    builds = [engines.Swath("swath", program, None) for program in programs]
+    for program in programs:
+        reload(program)
     idle = Job("start", engines.WARM_UP, {})
     starts = [take_least([measure(build, idle)[0] for _ in range(10)]) for build in builds]
     print(f"{'':40}{'ms':>8}{'wall':>8}{'CPU':>8}{'faults':>8}{'memory':>8}   cores")
     groups: dict[str, list[list[Usage]]] = {}
     for job in jobs:
+        # Some systems drop the idle pages of a file.
+        for program in programs:
+            reload(program)
         pair = compare(builds, starts, job, options.rounds)
         groups.setdefault(job.group, []).append(pair)
         print(format_row(f"{job.group}/{job.question.name}", [pair]), flush=True)
