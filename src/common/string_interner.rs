@@ -422,7 +422,8 @@ impl StringInterner {
             return vec![UNKNOWN; rows.len()];
         }
         let mut all = Vec::with_capacity(rows.len());
-        let (mut hashes, mut numbers) = ([0; STRIDE], [0; STRIDE]);
+        let mut hashes = [0; STRIDE];
+        let mut numbers = [0; STRIDE];
         for views in rows.views().chunks(STRIDE) {
             let start = all.len();
             let row_of = |idx: usize| start.wrapping_add(idx);
@@ -472,7 +473,8 @@ impl StringInterner {
         row_of: &impl Fn(usize) -> usize,
         hashes: &mut [u64; STRIDE],
     ) {
-        let (buffers, mut selected) = (rows.data_buffers(), [0; STRIDE]);
+        let buffers = rows.data_buffers();
+        let mut selected = [0; STRIDE];
         let hash_long = |view: u128| {
             REPARTITION_RANDOM_STATE.random_state().hash_one(long_string(buffers, view))
         };
@@ -506,7 +508,8 @@ impl StringInterner {
         hashes: &[u64; STRIDE],
         numbers: &mut [u32; STRIDE],
     ) {
-        let (buffers, mut selected) = (rows.data_buffers(), [0; STRIDE]);
+        let buffers = rows.data_buffers();
+        let mut selected = [0; STRIDE];
         self.slots.candidates(&hashes[..views.len()], numbers);
         let (numbers, known) = (&mut numbers[..views.len()], self.strings.views());
         numbers.iter().for_each(|number| prefetch(known, (*number as usize).saturating_sub(1)));

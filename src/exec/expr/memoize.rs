@@ -240,15 +240,21 @@ impl PhysicalExpr for MemoizedExpr {
 
     fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
         // DataFusion passes a batch without columns to test whether an expression depends on any.
-        let column = batch.columns().get(self.column).filter(|_| batch.num_rows() >= ROWS_MIN);
-        if let Some(codes) = column.and_then(|it| Codes::find(it).or_else(|| self.ranges.find(it)))
+        let Some(column) = batch.columns().get(self.column) else {
+            return self.per_row.evaluate(batch);
+        };
+        if batch.num_rows() < ROWS_MIN {
+            return self.per_row.evaluate(batch);
+        }
+        if let Some(codes) = Codes::find(column).or_else(|| self.ranges.find(column))
             && let Some(dictionary) = self.results_for(&codes)
         {
             return Ok(ColumnarValue::Array(Codes { dictionary, ..codes }.into_array()?));
         }
-        let column =
-            column.filter(|_| self.is_expensive && self.hit_rate.should_memoize(batch.num_rows()));
-        let Some(codes) = column.and_then(|column| Codes::compute(column, usize::MAX)) else {
+        if !self.is_expensive || !self.hit_rate.should_memoize(batch.num_rows()) {
+            return self.per_row.evaluate(batch);
+        }
+        let Some(codes) = Codes::compute(column, usize::MAX) else {
             return self.per_row.evaluate(batch);
         };
         // The dictionary has only values of these rows, so its errors are theirs.

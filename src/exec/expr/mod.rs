@@ -37,8 +37,7 @@ pub(crate) fn is_wrapper(expr: &Expr) -> bool {
         || expr.is::<SubstringSearchExpr>()
 }
 
-/// The same expression with faster forms of its parts. Every operator of a finished plan evaluates
-/// its expressions in this form.
+/// The same expression with faster forms of its parts, for an operator of a finished plan.
 ///
 /// # Errors
 /// When a column is not in the schema.

@@ -81,7 +81,8 @@ mod tests {
 
     #[test]
     fn codes_have_the_values_of_short_ranges_and_share_their_dictionary() {
-        let (low, high) = (i64::from(i32::MIN), i64::from(i32::MAX));
+        let low = i64::from(i32::MIN);
+        let high = i64::from(i32::MAX);
         for data_type in [DataType::Date32, DataType::Int32, DataType::Int64] {
             let ranges = RangeCodes::default();
             let find = |least: i64, greatest: i64| {
@@ -91,7 +92,8 @@ mod tests {
                 assert_eq!(&codes.clone().into_array().expect("values"), &column, "{data_type}");
                 Some(codes.dictionary)
             };
-            let (first, within) = (find(-300, 300).expect("short"), find(0, 9).expect("short"));
+            let first = find(-300, 300).expect("short");
+            let within = find(0, 9).expect("short");
             assert!(Arc::ptr_eq(&first, &within));
             assert!(
                 find(900, 901).is_some()

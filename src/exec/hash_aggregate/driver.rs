@@ -189,8 +189,8 @@ impl Aggregation {
 
     /// Merges the tables that stayed whole, if they have all groups. Otherwise hands them over.
     fn merge_whole_tables(&self) -> Result<Option<FinalInput>> {
-        let (tables, output_count) =
-            (std::mem::take(&mut *self.whole_tables.lock()), self.output_count);
+        let tables = std::mem::take(&mut *self.whole_tables.lock());
+        let output_count = self.output_count;
         if tables.is_empty() || !self.has_only_local_tables() {
             let counts = map_in_parallel(tables, output_count, |table| self.hand_over(table));
             return counts.into_iter().try_for_each(|count| count.map(drop)).map(|()| None);
@@ -429,7 +429,8 @@ impl Aggregation {
         let partial_states = match input {
             FinalInput::InMemory(partial_states) => partial_states.clone(),
             FinalInput::Merged(groups, indices) => {
-                let (groups, schema) = (Arc::clone(groups), Arc::clone(schema));
+                let groups = Arc::clone(groups);
+                let schema = Arc::clone(schema);
                 let parts = Vec::from_iter(chunks(&indices[output], batch_size));
                 let gather = move |part| {
                     Ok(RecordBatch::try_new(Arc::clone(&schema), groups.gather(&part)?)?)

@@ -46,12 +46,13 @@ pub(super) fn merge(
     let size: usize = tables.iter().map(|table| table.groups.size()).sum();
     let thread_count = thread_count.min(size / THREAD_BYTES_MIN).max(1);
     let mut keys = TableKeys::new(&spec.key_types())?;
-    let (mut final_groups, mut accumulators, mut reservations) =
-        (Vec::new(), Vec::new(), Vec::new());
+    let mut final_groups = Vec::new();
+    let mut accumulators = Vec::new();
+    let mut reservations = Vec::new();
     for table in tables {
         let (own_keys, own_accumulators, reservation) = table.into_parts()?;
-        let (all, mut groups) =
-            (UInt32Array::from_iter_values(0..own_keys.len() as u32), Vec::new());
+        let all = UInt32Array::from_iter_values(0..own_keys.len() as u32);
+        let mut groups = Vec::new();
         keys.intern(&own_keys.gather(&all)?, &mut groups)?;
         final_groups.push(groups);
         accumulators.push(own_accumulators.into_iter());

@@ -24,7 +24,7 @@ use crate::shared_subplan::finished;
 fn joins_below(spec: &Spec) -> impl Iterator<Item = &SharedHashJoinExec> {
     let probe_side = std::iter::successors(Some(spec.join.right()), |plan| {
         let is_streaming = is_pipelined(plan) || plan.is::<SharedHashJoinExec>();
-        plan.children().pop().filter(|_| is_streaming)
+        if is_streaming { plan.children().pop() } else { None }
     });
     probe_side.filter_map(|plan| plan.downcast_ref())
 }
@@ -34,7 +34,8 @@ pub(super) fn start(top: &Spec, context: &Arc<TaskContext>) -> Result<()> {
     if !top.runs_all_partitions || context.session_config().target_partitions() < 2 {
         return Ok(());
     }
-    let (mut above, mut pending) = (top, HashSet::new());
+    let mut above = top;
+    let mut pending = HashSet::new();
     for join in joins_below(top) {
         let filters = above.join.dynamic_expressions_produced();
         pending.extend(filters.iter().filter_map(|filter| filter.expression_id()));

@@ -196,6 +196,7 @@ fn a_domain_has_only_the_outer_rows_that_pass_the_filter() {
         let plans = rewrite(&format!("SELECT n.id FROM nations n {from}"), rows);
         let lines =
             Vec::from_iter(plans.split("-- after").last().expect("a plan").lines().map(str::trim));
+        assert!(lines.contains(&"TableScan: nations"), "{plans}");
         for scan in lines.windows(3).filter(|lines| lines[2] == "TableScan: nations") {
             assert_eq!(scan[0], "Filter: n.id > Int64(1)", "{plans}");
         }

@@ -7,6 +7,7 @@ use datafusion::arrow::datatypes::{ArrowNativeType, DataType, Decimal128Type, To
 use parquet::errors::{ParquetError, Result};
 use swath_common::cpu::with_best_instructions;
 use swath_common::hash_index::{Entries, HASH_START, HashIndex, STRIDE, mix};
+use swath_common::normalized_key::native;
 
 use super::statistics::{Bound, Bounds};
 use super::{PageValues, Values};
@@ -51,8 +52,7 @@ fn stored_values<T: Number>(array: &ArrayRef) -> Result<ScalarBuffer<T>> {
         return Ok(decimals.values().iter().map(|value| T::from_decimal(*value)).collect());
     }
     let is_narrow = array.data_type().primitive_width() < Some(size_of::<i32>());
-    let data = if is_narrow { cast(array, &DataType::Int32)?.to_data() } else { array.to_data() };
-    Ok(ScalarBuffer::new(data.buffers()[0].clone(), data.offset(), data.len()))
+    Ok(if is_narrow { native(&cast(array, &DataType::Int32)?) } else { native(array) })
 }
 
 /// Every comparison with NaN is false, so it is never a bound.
@@ -114,7 +114,8 @@ impl<T: Number> Values for Numbers<T> {
     fn append_codes(&mut self, array: &ArrayRef, page: &mut PageValues) -> Result<()> {
         let values = stored_values::<T>(array)?;
         self.index.prepare();
-        let (mut hashes, mut codes) = ([0; STRIDE], [0; STRIDE]);
+        let mut hashes = [0; STRIDE];
+        let mut codes = [0; STRIDE];
         for rows in values.chunks(STRIDE) {
             for (hash, value) in hashes.iter_mut().zip(rows) {
                 *hash = mix(HASH_START, value.bits());
