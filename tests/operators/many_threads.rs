@@ -1,6 +1,9 @@
 //! Parallel phases return the same rows in the same order as a single thread, and many threads need
 //! no more memory than two.
 
+use std::sync::{Arc, Condvar, Mutex};
+use std::time::Duration;
+
 use swath::{Engine, EngineBuilder, Session};
 
 use crate::rounds::some_of;
@@ -60,6 +63,27 @@ fn tasks_that_share_a_row_group_return_each_row_once() {
             assert!(query(&many, &sql) == query(&one, &sql), "{sql}");
         }
     }
+}
+
+#[test]
+fn two_tasks_compute_the_rows_of_one_row_group_at_once() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let session = open(Engine::builder().threads(4));
+    let file = format!("'{}/one.parquet'", directory.path().display());
+    query(&session, &format!("COPY {INPUT} TO {file} (ROW_GROUP_SIZE 200000)"));
+    query(&session, "SET swath.small_plan_bytes = 0");
+    // The first call returns only when another task has made the second.
+    let arrivals = Arc::new((Mutex::new(0), Condvar::new()));
+    let meet = move |_: i64| {
+        let (count, changed) = arrivals.as_ref();
+        let mut count = count.lock().expect("a lock");
+        *count += 1;
+        changed.notify_all();
+        let waited = changed.wait_timeout_while(count, Duration::from_secs(60), |count| *count < 2);
+        !waited.expect("a lock").1.timed_out()
+    };
+    session.register_function("meet", meet).expect("a free name");
+    assert_eq!(query(&session, &format!("SELECT bool_and(meet(k)) FROM {file}")), [["true"]]);
 }
 
 #[test]

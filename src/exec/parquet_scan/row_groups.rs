@@ -111,7 +111,8 @@ impl UnreadRows {
 /// groups. This is for scans whose tasks cannot [share their work](super::sharing).
 pub fn divide_row_groups(config: &FileScanConfig) -> Option<FileScanConfig> {
     let source = config.file_source().downcast_ref::<SelectiveParquetSource>()?;
-    let (task_count, mut row_groups) = (config.file_groups.len(), Vec::new());
+    let task_count = config.file_groups.len();
+    let mut row_groups = Vec::new();
     // Otherwise the plan relies on which rows each task has.
     if config.limit.is_some() || config.output_partitioning.is_some() || config.preserve_order {
         return None;
@@ -125,7 +126,8 @@ pub fn divide_row_groups(config: &FileScanConfig) -> Option<FileScanConfig> {
             return None;
         }
     }
-    let (mut parts, count_max) = (Vec::new(), task_count.checked_div(row_groups.len())?);
+    let mut parts = Vec::new();
+    let count_max = task_count.checked_div(row_groups.len())?;
     for &(file, ref footer, ref whole) in &row_groups {
         let Range { start, end } = footer.spans[whole.row_group];
         let others = footer.spans.iter().enumerate().filter(|(idx, _)| *idx != whole.row_group);
@@ -166,7 +168,8 @@ mod tests {
     fn each_row_is_taken_once_however_often_others_split_off() {
         for row_counts in [&[][..], &[0], &[1], &[23], &[9, 0, 14], &[5, 5, 5, 5, 30]] {
             for (rows_min, period) in [(0, 1), (1, 2), (4, 1), (4, 3), (99, 1)] {
-                let (mut readers, mut rows) = (vec![unread(row_counts)], Vec::new());
+                let mut readers = vec![unread(row_counts)];
+                let mut rows = Vec::new();
                 while let Some(reader) = readers.pop() {
                     while let Some(part) = reader.first() {
                         if rows.len() % period == 0 {

@@ -39,11 +39,13 @@ pub(super) struct OuterRows {
     /// The right inputs and conditions of the left joins that add columns to `base`. They are built
     /// last, because a later subquery may cause `base` to be shared.
     pub(super) joins: Vec<(LogicalPlan, Vec<Expr>)>,
+    /// Whether a subquery was joined with a domain of these rows.
+    pub(super) has_domain: bool,
 }
 
 impl OuterRows {
     pub(super) fn new(base: LogicalPlan) -> Self {
-        OuterRows { base, joins: Vec::new() }
+        OuterRows { base, joins: Vec::new(), has_domain: false }
     }
 
     pub(super) fn into_plan(self) -> Result<LogicalPlan> {
@@ -175,6 +177,7 @@ impl Decorrelator {
         subquery: &LogicalPlan,
         outer: &mut OuterRows,
     ) -> Result<(Domain, LogicalPlan)> {
+        outer.has_domain = true;
         let subquery = self.hoist_parts(subquery.clone(), &mut outer.base)?;
         let domain = self.build_domain(&subquery, outer)?;
         let subquery = self.share_dependent_plans(&subquery, &domain)?;

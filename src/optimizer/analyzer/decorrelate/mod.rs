@@ -114,7 +114,7 @@ impl Decorrelator {
         let can_stay = is_filter || matches!(plan, LogicalPlan::Projection(_));
         // DataFusion supports subqueries in no other nodes.
         let supports_subqueries = can_stay || matches!(plan, LogicalPlan::Aggregate(_));
-        let (unfiltered, name_count) = (plan.inputs()[0].clone(), self.name_count);
+        let unfiltered = plan.inputs()[0].clone();
         let mut outer = OuterRows::new(match &plan {
             LogicalPlan::Filter(filter) => filter_early(unfiltered.clone(), &filter.predicate)?,
             _ => unfiltered.clone(),
@@ -148,8 +148,7 @@ impl Decorrelator {
             })?;
             Ok(Transformed::yes(name.restore(expr.data)))
         })?;
-        // Each domain has generated names.
-        let input = if self.name_count == name_count { unfiltered } else { outer.into_plan()? };
+        let input = if outer.has_domain { outer.into_plan()? } else { unfiltered };
         let changed = match changed.data {
             LogicalPlan::Distinct(Distinct::On(on)) => {
                 LogicalPlan::Distinct(Distinct::On(DistinctOn { input: Arc::new(input), ..on }))

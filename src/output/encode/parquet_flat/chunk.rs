@@ -86,7 +86,8 @@ impl ChunkBuilder {
     }
 
     pub(crate) fn add_page(&mut self, page: CompressedPage) -> Result<()> {
-        let (page_type, encoding) = (page.page_type(), page.encoding());
+        let page_type = page.page_type();
+        let encoding = page.encoding();
         let is_alike =
             |it: &&mut PageEncodingStats| it.page_type == page_type && it.encoding == encoding;
         match self.page_counts.iter_mut().find(is_alike) {

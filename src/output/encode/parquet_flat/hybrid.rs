@@ -58,7 +58,8 @@ fn write_hybrid(mut values: &[u32], width: u32, out: &mut Vec<u8>) {
             count = (8..most).step_by(8).find(|at| starts_run(&values[*at..])).unwrap_or(most);
             out.push((count.div_ceil(8) << 1 | 1) as u8);
             let end = out.len() + count.div_ceil(8) * width as usize;
-            let (mut word, mut bits) = (0_u64, 0);
+            let mut word = 0_u64;
+            let mut bits = 0;
             for value in &values[..count] {
                 (word, bits) = (word | u64::from(*value) << bits, bits + width);
                 if bits >= u32::BITS {

@@ -93,7 +93,8 @@ impl FlatEncoder {
         properties: &Arc<WriterProperties>,
     ) -> Option<Self> {
         use DataType::*;
-        let (path, codec) = (leaf.path(), properties.compression(leaf.path()));
+        let path = leaf.path();
+        let codec = properties.compression(leaf.path());
         if !ChunkBuilder::supports(codec) || properties.bloom_filter_properties(path).is_some() {
             return None;
         }
@@ -146,8 +147,8 @@ impl FlatEncoder {
             let name = self.leaf.name();
             return Err(ParquetError::General(format!("the required column `{name}` has a NULL")));
         }
-        let (rows_max, len_max_bytes) =
-            (self.properties.data_page_row_count_limit(), self.properties.data_page_size_limit());
+        let rows_max = self.properties.data_page_row_count_limit();
+        let len_max_bytes = self.properties.data_page_size_limit();
         // A slice has no codes, so only an array that exceeds a page is cut.
         let page_count = (unshared_len_bytes(&array) / len_max_bytes).max(1);
         let step = array.len().div_ceil(page_count).clamp(1, rows_max);
@@ -190,7 +191,8 @@ impl FlatEncoder {
         if row_count == 0 {
             return Ok(());
         }
-        let (nulls, page) = (self.nulls.finish(), &mut self.page);
+        let nulls = self.nulls.finish();
+        let page = &mut self.page;
         let mut body = Vec::with_capacity(page.plain.len() + 2 * page.codes.len() + row_count / 4);
         if self.leaf.max_def_level() > 0 {
             hybrid::write_levels(nulls.as_ref(), row_count, &mut body);

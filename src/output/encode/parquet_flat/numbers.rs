@@ -142,7 +142,8 @@ pub(super) struct WideDecimals(pub(super) usize);
 impl Values for WideDecimals {
     fn append_plain(&mut self, array: &ArrayRef, page: &mut PageValues) -> Result<()> {
         let values = array.as_primitive::<Decimal128Type>().values();
-        let (start, len) = (page.plain.len(), self.0);
+        let start = page.plain.len();
+        let len = self.0;
         let end = start + values.len() * len;
         // Each store has a fixed length, and the next one overwrites its excess.
         page.plain.resize(end + size_of::<i128>(), 0);

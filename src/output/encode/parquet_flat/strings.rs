@@ -29,11 +29,13 @@ impl Values for Strings {
     fn append_plain(&mut self, array: &ArrayRef, page: &mut PageValues) -> Result<()> {
         let strings = array.as_string_view();
         let len_bytes: usize = strings.views().iter().map(|view| *view as u32 as usize).sum();
-        let (mut at, plain) = (page.plain.len(), &mut page.plain);
+        let mut at = page.plain.len();
+        let plain = &mut page.plain;
         plain.resize(at + len_bytes + strings.len() * size_of::<u32>() + size_of::<u128>(), 0);
         for (row, view) in strings.views().iter().enumerate() {
             // A view starts with a length and a short string, as a stored value does.
-            let (len, free) = (*view as u32 as usize, &mut plain[at..]);
+            let len = *view as u32 as usize;
+            let free = &mut plain[at..];
             free[..size_of::<u128>()].copy_from_slice(&view.to_le_bytes());
             if len > INLINE_LEN_MAX {
                 free[size_of::<u32>()..][..len].copy_from_slice(strings.value(row).as_bytes());
@@ -48,7 +50,8 @@ impl Values for Strings {
     }
 
     fn append_codes(&mut self, array: &ArrayRef, page: &mut PageValues) -> Result<()> {
-        let (table, start) = (self.table.get_or_insert_default(), page.codes.len());
+        let table = self.table.get_or_insert_default();
+        let start = page.codes.len();
         let codes = table.intern(array.as_string_view());
         page.codes.extend_from_slice(codes.map_err(|error| ParquetError::External(error.into()))?);
         for code in self.lens.len()..table.len() {

@@ -71,7 +71,8 @@ fn read(bytes: Vec<u8>) -> (RecordBatch, Arc<ParquetMetaData>) {
     let options = ArrowReaderOptions::new().with_page_index_policy(PageIndexPolicy::Optional);
     let reader = ParquetRecordBatchReaderBuilder::try_new_with_options(Bytes::from(bytes), options);
     let reader = reader.expect("a footer");
-    let (schema, metadata) = (Arc::clone(reader.schema()), Arc::clone(reader.metadata()));
+    let schema = Arc::clone(reader.schema());
+    let metadata = Arc::clone(reader.metadata());
     let batches: Vec<_> = reader.build().expect("a reader").map(|it| it.expect("rows")).collect();
     (concat_batches(&schema, &batches).expect("one batch"), metadata)
 }
@@ -79,7 +80,9 @@ fn read(bytes: Vec<u8>) -> (RecordBatch, Arc<ParquetMetaData>) {
 /// Each batch fills a page. With `has_same_pages`, no dictionary ends one early.
 fn check(column: &ArrayRef, properties: &WriterProperties, has_same_pages: bool) {
     let rows = RecordBatch::try_from_iter([("x", Arc::clone(column))]).expect("a batch");
-    let (schema, mut ours, mut theirs) = (rows.schema(), Vec::new(), Vec::new());
+    let schema = rows.schema();
+    let mut ours = Vec::new();
+    let mut theirs = Vec::new();
     let writer = ParquetWriter::new(&mut ours, &schema, (properties.clone(), None), 1);
     let mut writer = Box::new(writer.expect("opens"));
     let reference =
@@ -98,7 +101,8 @@ fn check(column: &ArrayRef, properties: &WriterProperties, has_same_pages: bool)
     reference.close().expect("written");
     let ((found, ours), (_, theirs), data_type) = (read(ours), read(theirs), column.data_type());
     assert_eq!(found, rows, "{data_type}");
-    let (our_chunk, their_chunk) = (ours.row_group(0).column(0), theirs.row_group(0).column(0));
+    let our_chunk = ours.row_group(0).column(0);
+    let their_chunk = theirs.row_group(0).column(0);
     let leaf = our_chunk.column_descr_ptr();
     assert!(FlatEncoder::new(data_type, &leaf, &Arc::new(properties.clone())).is_some());
     // The text tells the signs of zero apart.
