@@ -1,5 +1,5 @@
 //! Dictionary encoding of buffered string keys: a row takes two bytes instead of the sixteen of a
-//! string view.
+//! string view. It saves no time, but up to half of the memory of a grouping by several strings.
 
 use std::sync::Arc;
 
