@@ -1,9 +1,13 @@
 //! The allocator of the binary and of the Python module: mimalloc, with a guard against
 //! allocations that would abort the process.
+//!
+//! mimalloc asks Linux for huge pages, which cost each thread 2 MB. They cannot wait until a
+//! statement proves large: a range that has got one small page keeps small pages, and their faults
+//! take a sixth of the time of a query of 50 ms.
 
 use std::alloc::{GlobalAlloc, Layout};
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicIsize};
 
 use mimalloc::MiMalloc;
 use swath_common::platform::usage::RELEASE_FREE_MEMORY;
@@ -14,9 +18,7 @@ const KEPT_MS: std::ffi::c_long = 10_000;
 /// Under a memory limit, only long enough for the next batch or partition to reuse it.
 const KEPT_UNDER_LIMIT_MS: std::ffi::c_long = 25;
 
-/// Huge pages speed up large hash tables and buffers, but the first use of each clears 2 MB. So
-/// they are enabled only once this much is allocated in blocks of at least `COUNTED_BLOCK_BYTES`.
-const HUGE_PAGES_FROM_BYTES: isize = 8 << 20;
+/// Smaller blocks are not charged to their statement.
 const COUNTED_BLOCK_BYTES: usize = 16 << 10;
 
 /// Every block of mimalloc has this alignment. Asking for it explicitly takes a slower path that
@@ -24,8 +26,6 @@ const COUNTED_BLOCK_BYTES: usize = 16 << 10;
 const NATURAL_ALIGNMENT: usize = size_of::<usize>();
 
 static MINIMIZES_MEMORY: AtomicBool = AtomicBool::new(false);
-static AWAITS_HUGE_PAGES: AtomicBool = AtomicBool::new(false);
-static COUNTED_BYTES: AtomicIsize = AtomicIsize::new(0);
 
 /// Configures the allocator. Call it once, before the first statement.
 pub fn configure() {
@@ -34,28 +34,15 @@ pub fn configure() {
     follow_tasks();
 }
 
-/// Turns off huge pages until much memory is in use. This affects the whole process, so it is only
-/// for one that runs nothing but swath.
-pub fn defer_huge_pages() {
-    allow_huge_pages(false);
-    AWAITS_HUGE_PAGES.store(true, Relaxed);
-}
-
 /// For use under a memory limit, against which freed memory and partly used huge pages count.
 pub fn minimize_retained_memory() {
     keep_free_memory(KEPT_UNDER_LIMIT_MS);
     MINIMIZES_MEMORY.store(true, Relaxed);
-    AWAITS_HUGE_PAGES.store(false, Relaxed);
-    allow_huge_pages(false);
-}
-
-#[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
-fn allow_huge_pages(is_allowed: bool) {
     #[cfg(target_os = "linux")]
     #[expect(unsafe_code, reason = "a system call")]
     // SAFETY: sets a flag of the process; all arguments are numbers.
     unsafe {
-        libc::prctl(libc::PR_SET_THP_DISABLE, usize::from(!is_allowed), 0_usize, 0_usize, 0_usize);
+        libc::prctl(libc::PR_SET_THP_DISABLE, 1_usize, 0_usize, 0_usize, 0_usize);
     }
 }
 
@@ -65,14 +52,7 @@ fn count_block(old_bytes: usize, new_bytes: usize) {
     if old_bytes.max(new_bytes) < COUNTED_BLOCK_BYTES {
         return;
     }
-    let change = new_bytes.wrapping_sub(old_bytes).cast_signed();
-    count_allocation(change);
-    if AWAITS_HUGE_PAGES.load(Relaxed) {
-        let total = COUNTED_BYTES.fetch_add(change, Relaxed).wrapping_add(change);
-        if total >= HUGE_PAGES_FROM_BYTES && AWAITS_HUGE_PAGES.swap(false, Relaxed) {
-            allow_huge_pages(true);
-        }
-    }
+    count_allocation(new_bytes.wrapping_sub(old_bytes).cast_signed());
 }
 
 /// Returns the pages of a huge block that another thread allocated. mimalloc would leave them

@@ -7,6 +7,5 @@ static ALLOCATOR: Allocator = Allocator;
 
 fn main() -> std::process::ExitCode {
     allocator::configure();
-    allocator::defer_huge_pages();
     swath::cli::main(allocator::minimize_retained_memory)
 }

@@ -19,7 +19,6 @@ const LATER_ARENA_KIB: c_long = 1 << 20;
 #[pyfunction]
 fn run_command(py: Python<'_>, program: Vec<OsString>, args: Vec<OsString>) -> u8 {
     set_option(ALLOW_HUGE_PAGES, 1);
-    allocator::defer_huge_pages();
     py.detach(|| swath::cli::main_hosted(program, args, allocator::minimize_retained_memory))
 }
 
