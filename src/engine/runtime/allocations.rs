@@ -16,6 +16,8 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
+use super::stealable::make_stealable;
+
 thread_local! {
     static CURRENT: RefCell<Option<Arc<Account>>> = const { RefCell::new(None) };
 }
@@ -148,8 +150,9 @@ pub(crate) fn spawn_blocking<T: Send + 'static>(
     tokio::task::spawn_blocking(move || charge(account, work))
 }
 
-/// Makes the tasks that operators spawn inherit their account. DataFusion has one such hook for the
-/// process, so this is only for a program that leaves its memory to swath.
+/// Makes the tasks that operators spawn inherit their account, and lets idle threads take them.
+/// DataFusion has one such hook for the process, so this is only for a program that leaves its
+/// memory to swath.
 pub fn follow_tasks() {
     let _ = set_join_set_tracer(&InheritAccount);
 }
@@ -161,7 +164,7 @@ type Block = Box<dyn FnOnce() -> Erased + Send>;
 
 impl JoinSetTracer for InheritAccount {
     fn trace_future(&self, task: BoxFuture<'static, Erased>) -> BoxFuture<'static, Erased> {
-        charge_task(current(), task)
+        make_stealable(charge_task(current(), task))
     }
 
     fn trace_block(&self, work: Block) -> Block {

@@ -29,6 +29,7 @@ pub(super) mod session_runtime;
 pub(super) mod settings;
 pub(super) mod shared;
 pub(super) mod statement_order;
+mod stealable;
 pub(super) mod table_directory;
 pub(super) mod update_check;
 pub(super) mod watchdog;

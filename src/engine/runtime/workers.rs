@@ -18,6 +18,7 @@ use tokio::task::JoinHandle;
 
 use super::allocations::{Account, charge_task, follow_tasks};
 use super::planning_timeout::GRACE;
+use super::stealable::make_stealable;
 
 /// The stack size of each thread. Planning is recursive.
 const STACK_LEN_BYTES: usize = 64 << 20;
@@ -188,7 +189,8 @@ impl Lease {
     where
         F: Future<Output: Send + 'static> + Send + 'static,
     {
-        self.runtime.spawn(charge_task(Some(Arc::clone(&self.account)), Box::pin(work)))
+        let charged = charge_task(Some(Arc::clone(&self.account)), Box::pin(work));
+        self.runtime.spawn(make_stealable(charged))
     }
 
     /// Gives the timers and the tasks that this thread starts to the pool.
