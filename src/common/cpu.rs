@@ -34,6 +34,23 @@ pub fn prefetch<T>(items: &[T], index: usize) {
     }
 }
 
+/// How many rows ahead a loop prefetches.
+pub const AHEAD_ROWS: usize = 24;
+
+/// For a loop over `rows` that is at `position`: starts to load the item of a later row. Many
+/// prefetches in a loop of their own achieve less, because the processor drops some of them.
+#[inline(always)]
+pub fn prefetch_ahead<T, R: Copy>(
+    items: &[T],
+    rows: &[R],
+    position: usize,
+    index_of: impl FnOnce(R) -> usize,
+) {
+    if let Some(later) = rows.get(position.wrapping_add(AHEAD_ROWS)) {
+        prefetch(items, index_of(*later));
+    }
+}
+
 #[inline(always)]
 fn prefetch_line(address: *const u8) {
     #[cfg(target_arch = "x86_64")]

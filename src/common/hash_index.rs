@@ -8,7 +8,7 @@ use std::hint::{black_box, select_unpredictable};
 
 use datafusion::common::{Result, exec_err};
 
-use crate::cpu::prefetch;
+use crate::cpu::{prefetch, prefetch_ahead};
 
 /// The entry number of a key that is absent from a table that no longer grows.
 pub const UNKNOWN: u32 = u32::MAX;
@@ -150,7 +150,8 @@ impl HashIndex {
     pub fn candidates(&self, hashes: &[u64], candidates: &mut Candidates) {
         let (shift, mask) = (self.shift(), self.slots.len() - 1);
         let slots = self.slots.as_slice();
-        for (candidate, hash) in candidates.iter_mut().zip(hashes) {
+        for (row, (candidate, hash)) in candidates.iter_mut().zip(hashes).enumerate() {
+            prefetch_ahead(slots, hashes, row, |hash| hash.wrapping_shr(shift) as usize);
             let home = hash.wrapping_shr(shift) as usize & mask;
             let (first, second) = (slots[home], slots[home.wrapping_add(1) & mask]);
             // With branches the processor would wait for one slot after the other.
@@ -180,8 +181,12 @@ impl HashIndex {
         mut found: impl FnMut(usize, u32),
     ) -> Result<()> {
         let (shift, mut added) = (self.shift(), 0_usize);
+        let misses_cache = self.is_filling && self.exceeds_cache();
         let slots = self.slots.as_mut_slice();
         for row in rows {
+            if misses_cache {
+                prefetch_ahead(slots, hashes, row, |hash| hash.wrapping_shr(shift) as usize);
+            }
             let hash = hashes[row];
             let number = match probe(slots, shift, hash, |number| entries.matches(number, row)) {
                 Ok(number) => number,

@@ -14,6 +14,7 @@ pub mod disk_sort;
 #[warn(missing_docs, reason = "`swath` re-exports from it")]
 pub mod error;
 pub mod forward_scan;
+pub mod gather;
 pub mod hash_index;
 pub mod interruption;
 pub mod loaded_file;

@@ -12,7 +12,7 @@ use datafusion::arrow::compute::take;
 use datafusion::common::{Result, exec_err};
 use datafusion::physical_plan::repartition::REPARTITION_RANDOM_STATE;
 
-use crate::cpu::prefetch;
+use crate::cpu::{prefetch, prefetch_ahead};
 use crate::hash_index::{
     Entries, HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
 };
@@ -512,12 +512,14 @@ impl StringInterner {
         let mut selected = [0; STRIDE];
         self.slots.candidates(&hashes[..views.len()], numbers);
         let (numbers, known) = (&mut numbers[..views.len()], self.strings.views());
-        numbers.iter().for_each(|number| prefetch(known, (*number as usize).saturating_sub(1)));
+        let index_of = |candidate: u32| (candidate as usize).saturating_sub(1);
+        numbers.iter().for_each(|candidate| prefetch(known, index_of(*candidate)));
         // A candidate becomes its number if it is the string, and UNKNOWN if not.
-        for (number, view) in numbers.iter_mut().zip(views) {
-            let stored = known.get((*number as usize).saturating_sub(1));
+        for (row, view) in views.iter().enumerate() {
+            prefetch_ahead(known, numbers, row, index_of);
+            let stored = known.get(index_of(numbers[row]));
             let is_alike = stored.is_some_and(|stored| views_may_be_equal(*view, *stored));
-            *number = select_unpredictable(is_alike, number.wrapping_sub(1), UNKNOWN);
+            numbers[row] = select_unpredictable(is_alike, numbers[row].wrapping_sub(1), UNKNOWN);
         }
         if !are_short {
             let unverified = views

@@ -19,7 +19,7 @@ use super::string_store::prefetch_string;
 pub const INLINE_LEN_MAX: usize = 12;
 
 /// The view of a long string has the index of its buffer at this bit.
-const BUFFER_INDEX_SHIFT: u32 = 64;
+pub(crate) const BUFFER_INDEX_SHIFT: u32 = 64;
 
 /// Builds an array without validating each value. Debug builds do validate.
 ///

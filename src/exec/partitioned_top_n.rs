@@ -29,6 +29,8 @@ use datafusion::physical_plan::{
     PlanProperties, apply_expression_roots,
 };
 use futures::{StreamExt, TryStreamExt};
+use swath_common::cpu::prefetch_ahead;
+use swath_common::gather::gather;
 use swath_common::normalized_key::normalize;
 use swath_common::selection::set_indices;
 use swath_common::string_view;
@@ -358,15 +360,16 @@ impl TopNState {
             .chunks_exact(count)
             .map(|words| words.iter().filter(|word| **word == words[count - 1]).count() as u32)
             .collect();
+        let last_words = Vec::from_iter(self.smallest.chunks_exact(count).map(|it| it[count - 1]));
         (self.buffered_rows, self.buffered_bytes) = (0, 0);
         let (mut parts, mut part_rows) = (Vec::new(), 0);
         for Candidates { batch, rows, groups, words } in std::mem::take(&mut self.candidates) {
             // Few rows are within their bounds, so only those are examined for ties.
-            let bound = |row: usize| self.smallest[groups[row] as usize * count + count - 1];
-            let within = BooleanBuffer::collect_bool(words.len(), |row| words[row] <= bound(row));
+            let bounds = gather(&last_words, &groups);
+            let within = BooleanBuffer::collect_bool(words.len(), |row| words[row] <= bounds[row]);
             let is_needed = |row: &u32| {
                 let row = *row as usize;
-                if keeps_ties || words[row] != bound(row) {
+                if keeps_ties || words[row] != bounds[row] {
                     return true;
                 }
                 let open = &mut open_ties[groups[row] as usize];
@@ -399,10 +402,6 @@ impl TopNState {
     }
 }
 
-fn gather<T: Copy>(values: &[T], indices: &[u32]) -> Vec<T> {
-    indices.iter().map(|idx| values[*idx as usize]).collect()
-}
-
 /// Inserts words into the `count` smallest of their groups. Returns the rows that may be among
 /// them, and how many filled an empty slot.
 fn keep_smallest(
@@ -411,8 +410,11 @@ fn keep_smallest(
     groups: &[usize],
     words: &[u64],
 ) -> (Vec<u32>, usize) {
-    // This pass has no branches, so that its cache misses overlap.
-    let is_within = |row: usize| words[row] <= all[groups[row] * count + count - 1];
+    let bound_of = |group: usize| group * count + count - 1;
+    let is_within = |row: usize| {
+        prefetch_ahead(all, groups, row, bound_of);
+        words[row] <= all[bound_of(groups[row])]
+    };
     let mut rows = set_indices(&BooleanBuffer::collect_bool(words.len(), is_within));
     let mut added_count = 0;
     rows.retain(|row| {
@@ -438,7 +440,9 @@ fn keep_smallest(
 fn keep_minimum(all: &mut [u64], groups: &[usize], words: &[u64]) -> (Vec<u32>, usize) {
     let (mut rows, mut len, mut added_count) = (vec![0; words.len()], 0_usize, 0_usize);
     for row in 0..words.len() {
-        let (smallest, word) = (&mut all[groups[row]], words[row]);
+        prefetch_ahead(all, groups, row, |group| group);
+        let smallest = &mut all[groups[row]];
+        let word = words[row];
         let bound = *smallest;
         (*smallest, rows[len]) = (bound.min(word), row as u32);
         len = len.wrapping_add(usize::from(word <= bound));

@@ -228,8 +228,9 @@ fn only_the_platform_modules_call_one_system() {
 
 #[test]
 fn unsafe_code_is_confined_to_known_files() {
-    const KNOWN: [&str; 9] = [
+    const KNOWN: [&str; 10] = [
         "src/common/cpu.rs",
+        "src/common/gather.rs",
         "src/common/platform",
         "src/common/string_store.rs",
         "src/common/string_view.rs",

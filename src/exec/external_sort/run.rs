@@ -2,10 +2,10 @@
 //! read.
 
 use datafusion::arrow::array::{Array, AsArray, RecordBatch};
-use datafusion::arrow::compute::interleave_record_batch;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::physical_plan::metrics::Time;
+use swath_common::gather::{gather, interleave_batches};
 
 use super::keys::SortKeys;
 use super::permutation::{SCRATCH_BYTES_PER_ROW, sorted_rows};
@@ -36,11 +36,8 @@ impl Run {
             starts.push(batch_of_row.len() as u32);
             batch_of_row.extend(std::iter::repeat_n(index as u32, batch.num_rows()));
         }
-        let position = |row: u32| {
-            let batch = batch_of_row[row as usize];
-            (batch, row - starts[batch as usize])
-        };
-        let positions = rows.into_iter().map(position).collect();
+        let position = |(batch, row): (u32, u32)| (batch, row - starts[batch as usize]);
+        let positions = gather(&batch_of_row, &rows).into_iter().zip(rows).map(position).collect();
         let row_bytes =
             batches.iter().map(working_bytes).sum::<usize>() / batch_of_row.len().max(1);
         Ok(Run { batches, positions, row_bytes, time: keys.time.clone() })
@@ -65,8 +62,7 @@ impl Run {
         let positions = self.positions[start..].iter().take(count);
         let positions: Vec<_> =
             positions.map(|&(batch, row)| (batch as usize, row as usize)).collect();
-        let batches: Vec<&RecordBatch> = self.batches.iter().collect();
-        Ok(interleave_record_batch(&batches, &positions)?)
+        Ok(interleave_batches(&self.batches, &positions)?)
     }
 }
 

@@ -7,7 +7,7 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, UInt32Array};
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, internal_err};
-use swath_common::cpu::{prefetch, with_best_instructions};
+use swath_common::cpu::{prefetch, prefetch_ahead, with_best_instructions};
 use swath_common::hash_index::{
     Entries, HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
 };
@@ -231,7 +231,8 @@ impl<const N: usize> PackedTable<N> {
                 *group = (*candidate as usize).saturating_sub(1);
                 prefetch(stored, *group);
             }
-            let differs = groups.iter().zip(keys).map(|(group, key)| {
+            let differs = groups.iter().zip(keys).enumerate().map(|(row, (group, key))| {
+                prefetch_ahead(stored, groups, row, |group| group);
                 !stored.get(*group).is_some_and(|stored| keys_equal(stored, key))
             });
             let rows = if stored_nulls.is_empty() && nulls.is_empty() {

@@ -7,7 +7,7 @@ use std::hint::select_unpredictable;
 use std::ops::Range;
 
 use datafusion::common::Result;
-use swath_common::cpu::{prefetch, with_best_instructions};
+use swath_common::cpu::{AHEAD_ROWS, prefetch, prefetch_ahead, with_best_instructions};
 use swath_common::parallel::{fill_in_parallel, map_in_parallel, split_rows};
 
 use super::keys::{NO_CODE, scramble};
@@ -261,15 +261,18 @@ fn search(slots: &[u64], hash: u64, is_it: impl Fn(usize) -> bool) -> Result<u32
 /// Each pass requests the memory that the next one reads, so that the cache misses overlap.
 fn find_hashed(shards: &[Vec<u64>], codes: &[u64], wanted: &[u64], ids: &mut [u32]) {
     let slots_of = |hash: u64| &shards[scale(hash, shards.len())][..];
-    if shards.len() > 1 {
-        for hash in wanted.iter().copied().map(scramble) {
-            let slots = slots_of(hash);
-            prefetch(slots, scale(hash >> 32, slots.len()));
-        }
-    }
+    let prefetch_slot = |code: &u64| {
+        let hash = scramble(*code);
+        let slots = slots_of(hash);
+        prefetch(slots, scale(hash >> 32, slots.len()));
+    };
+    // A single table fits in the processor's cache.
+    let prefetched = if shards.len() > 1 { wanted } else { &[] };
+    prefetched.iter().take(AHEAD_ROWS).for_each(prefetch_slot);
     // Only the rows whose first slot is taken need a search.
     let (mut candidates, mut count) = ([(0, 0); STRIDE], 0_usize);
     for (row, code) in wanted.iter().enumerate() {
+        prefetched.get(row.wrapping_add(AHEAD_ROWS)).into_iter().for_each(prefetch_slot);
         let hash = scramble(*code);
         let slots = slots_of(hash);
         let slot = slots[scale(hash >> 32, slots.len())];
@@ -283,7 +286,8 @@ fn find_hashed(shards: &[Vec<u64>], codes: &[u64], wanted: &[u64], ids: &mut [u3
         }
     }
     // Two codes rarely share the half of a hash that a slot has.
-    for &(row, hash) in &candidates[..count] {
+    for (position, &(row, hash)) in candidates[..count].iter().enumerate() {
+        prefetch_ahead(codes, &candidates[..count], position, |(row, _)| ids[row] as usize);
         if codes.get(ids[row] as usize).is_some_and(|code| *code != wanted[row]) {
             let is_it = |known: usize| codes[known] == wanted[row];
             ids[row] = search(slots_of(hash), hash, is_it).unwrap_or(NO_KEY);

@@ -10,13 +10,13 @@ use datafusion::arrow::array::{
 };
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 use datafusion::arrow::compute::kernels::cmp::not_distinct;
-use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::{JoinSide, JoinType, Result, internal_err};
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr_common::datum::compare_op_for_nested;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::utils::ColumnIndex;
+use swath_common::gather::take;
 use swath_common::string_view::{prefetch_strings, release_unused_buffers};
 use swath_common::values::dictionary_codes::take_with_codes;
 
@@ -229,8 +229,8 @@ impl Probe {
             }
         };
         for (build_key, probe_key) in build.keys.iter().zip(&self.keys) {
-            let (left, right) =
-                (take(build_key, &build_rows, None)?, take(probe_key, &probe_rows, None)?);
+            let left = take(build_key, &build_rows)?;
+            let right = take(probe_key, &probe_rows)?;
             prefetch_strings(&left);
             let equal = match left.data_type().is_nested() {
                 true => compare_op_for_nested(Operator::IsNotDistinctFrom, &left, &right)?,
@@ -358,7 +358,7 @@ impl Selection<'_> {
                     let Some(values) = &build.columns[column.index] else {
                         return internal_err!("a column of the build side was not kept");
                     };
-                    build.dictionaries.attach(column.index, rows, finish(take(values, rows, None)?))
+                    build.dictionaries.attach(column.index, rows, finish(take(values, rows)?))
                 }
                 (JoinSide::Right, _, Some((batch, ProbeRows::All)), _) => {
                     Arc::clone(batch.column(column.index))

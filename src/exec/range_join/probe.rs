@@ -8,10 +8,10 @@ use datafusion::arrow::array::{
     Array, ArrayRef, BooleanArray, RecordBatch, RecordBatchOptions, UInt32Array, new_null_array,
 };
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
-use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::{JoinSide, JoinType, Result, internal_err};
 use datafusion::physical_plan::joins::utils::ColumnIndex;
+use swath_common::gather::take;
 use swath_common::values::dictionary_codes::take_with_codes;
 
 use super::condition::JoinSpec;
@@ -196,7 +196,7 @@ fn gather_pairs(
             Ok(new_null_array(build.column(column.index).data_type(), count))
         }
         JoinSide::Left => {
-            let taken = take(build.column(column.index).as_ref(), build_rows, None)?;
+            let taken = take(build.column(column.index).as_ref(), build_rows)?;
             Ok(index.dictionaries.attach(column.index, build_rows, taken))
         }
         JoinSide::Right if is_slice => {
@@ -246,9 +246,7 @@ pub(super) fn output_by_match(
     let arrays = spec.columns.iter().zip(spec.schema.fields()).map(|(column, field)| {
         Ok(match column.side {
             JoinSide::None => Arc::new(BooleanArray::new(matched.clone(), None)) as ArrayRef,
-            column_side if column_side == side => {
-                take(batch.column(column.index).as_ref(), &rows, None)?
-            }
+            column_side if column_side == side => take(batch.column(column.index).as_ref(), &rows)?,
             _ => new_null_array(field.data_type(), rows.len()),
         })
     });

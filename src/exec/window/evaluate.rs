@@ -5,14 +5,15 @@ use std::sync::Arc;
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, BooleanArray, RecordBatch, RecordBatchOptions, StructArray,
 };
-use datafusion::arrow::compute::{cast, is_not_null, take};
+use datafusion::arrow::compute::{cast, is_not_null};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::{DataFusionError, Result, ScalarValue, internal_err};
-use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
+use datafusion::logical_expr::EmitTo;
 use datafusion::physical_expr::window::WindowExpr;
 use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
+use swath_common::gather::take;
 use swath_common::parallel::split_rows;
 use swath_common::string_view;
 use swath_functions::bounds::Bounds;
@@ -26,6 +27,7 @@ use super::sort::{Chunk, KeyPart, group_by_id, group_by_range};
 use super::{OutputOrder, Window, kernels};
 use crate::YieldTimer;
 use crate::concat::concat_in_parallel;
+use crate::expr::accelerate_all;
 use crate::external_sort::permutation::sorted_rows;
 use crate::hash_aggregate::group_ids::GroupIds;
 
@@ -121,36 +123,37 @@ struct Partitions {
 
 impl Partitions {
     async fn new(window: &Window, input: &Input) -> Result<Partitions> {
-        let mut accumulators: Vec<Option<Box<dyn GroupsAccumulator>>> = Vec::new();
+        let schema = input.batches()[0].schema();
+        // For each function that aggregates whole partitions, its arguments and its accumulator.
+        let mut accumulators = Vec::new();
         for function in &window.functions {
             accumulators.push(match function {
-                Function::WholePartition(call) => Some(call.create_groups_accumulator()?),
+                Function::WholePartition(call) => Some((
+                    accelerate_all(&call.expressions(), &schema)?,
+                    call.create_groups_accumulator()?,
+                )),
                 _ => None,
             });
         }
         let (mut ids, mut count) = (Vec::new(), 1);
         if !window.partition_by().is_empty() || accumulators.iter().any(Option::is_some) {
             ids.reserve_exact(input.row_count());
-            let mut groups = GroupIds::new(window.partition_by(), &input.batches()[0].schema())?;
+            let mut groups = GroupIds::new(window.partition_by(), &schema)?;
             let mut timer = YieldTimer::new();
             for batch in input.batches() {
                 let (batch_ids, group_count) = groups.assign(batch)?;
                 count = group_count;
                 ids.extend(batch_ids.iter().map(|id| *id as u32));
-                for (function, accumulator) in window.functions.iter().zip(&mut accumulators) {
-                    if let (Function::WholePartition(call), Some(accumulator)) =
-                        (function, accumulator)
-                    {
-                        let values = evaluate_expressions_to_arrays(&call.expressions(), batch)?;
-                        accumulator.update_batch(&values, batch_ids, None, count)?;
-                    }
+                for (arguments, accumulator) in accumulators.iter_mut().flatten() {
+                    let values = evaluate_expressions_to_arrays(&*arguments, batch)?;
+                    accumulator.update_batch(&values, batch_ids, None, count)?;
                 }
                 timer.rest().await;
             }
         }
         let mut aggregates = Vec::new();
         for accumulator in accumulators {
-            aggregates.push(accumulator.map(|mut all| all.evaluate(EmitTo::All)).transpose()?);
+            aggregates.push(accumulator.map(|(_, mut all)| all.evaluate(EmitTo::All)).transpose()?);
         }
         Ok(Partitions { ids, count, aggregates })
     }
@@ -335,7 +338,7 @@ fn evaluate_chunk(
     chunk: &Chunk,
 ) -> Result<Vec<Option<ArrayRef>>> {
     let in_order = |array: &Option<ArrayRef>| match array {
-        Some(array) if !chunk.is_in_input_order => take(array, &chunk.rows, None).map(Some),
+        Some(array) if !chunk.is_in_input_order => take(array, &chunk.rows).map(Some),
         _ => Ok(array.clone()),
     };
     let sort_key = in_order(&arguments.sort_key)?;

@@ -4,10 +4,11 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, RecordBatch};
-use datafusion::arrow::compute::{self, interleave};
+use datafusion::arrow::compute;
 use datafusion::common::{Result, resources_err};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
+use swath_common::gather::interleave;
 use swath_common::string_view;
 
 use crate::YieldTimer;

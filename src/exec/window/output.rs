@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use datafusion::arrow::array::{ArrayRef, AsArray, RecordBatch, UInt32Array};
-use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{SchemaRef, UInt32Type};
 use datafusion::common::Result;
+use swath_common::cpu::prefetch_ahead;
+use swath_common::gather::take;
 use swath_common::parallel::{map_in_parallel, split_rows};
 use swath_common::string_view;
 use swath_functions::bounds::Bounds;
@@ -54,8 +55,10 @@ impl Permutation {
         let mut start = 0;
         for rows in chunks {
             map_in_parallel(split_rows(rows.len(), thread_count), thread_count, |range| {
-                for (position, row) in (start + range.start..).zip(&rows[range]) {
-                    positions[*row as usize].store(position as u32, Ordering::Relaxed);
+                for index in range {
+                    prefetch_ahead(&positions, rows, index, |row| row as usize);
+                    positions[rows[index] as usize]
+                        .store((start + index) as u32, Ordering::Relaxed);
                 }
             });
             start += rows.len();
@@ -117,7 +120,7 @@ impl Output {
         };
         let select = |values: &ArrayRef| -> Result<ArrayRef> {
             let selected = match &positions {
-                Some(positions) => take(values.as_ref(), positions, None)?,
+                Some(positions) => take(values.as_ref(), positions)?,
                 // A copy, because operators above would account for the whole array of a slice.
                 None => concat(&[values.slice(start, rows.len()), values.slice(0, 0)])?,
             };
@@ -144,5 +147,5 @@ impl Output {
 }
 
 fn take_compact(values: &ArrayRef, indices: &UInt32Array) -> Result<ArrayRef> {
-    Ok(string_view::compact(&take(values.as_ref(), indices, None)?, 2.0))
+    Ok(string_view::compact(&take(values.as_ref(), indices)?, 2.0))
 }

@@ -10,6 +10,7 @@ use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
+use swath_common::cpu::prefetch_ahead;
 use swath_common::normalized_key::{self, leading_bytes, normalize, null_word};
 use swath_common::parallel::{fill_in_parallel, map_in_parallel, split_into, split_rows};
 use swath_common::window::frames::Partition;
@@ -72,7 +73,7 @@ impl KeyPart {
     }
 
     /// The word of a row; only strings have words at a depth above 0.
-    #[inline]
+    #[inline(always)]
     fn word(&self, row: usize, depth: usize) -> u64 {
         match self {
             KeyPart::Words(words) => words[row],
@@ -80,6 +81,16 @@ impl KeyPart {
             KeyPart::Strings(strings, options) => {
                 bytes_word(&strings.value(row).as_bytes()[depth * BYTES_PER_WORD..], *options)
             }
+        }
+    }
+
+    /// Starts to load what [`Self::word`] reads first for a later one of `rows`.
+    #[inline(always)]
+    fn prefetch_ahead(&self, rows: &[u32], position: usize) {
+        let index_of = |row: u32| row as usize;
+        match self {
+            KeyPart::Words(words) => prefetch_ahead(words, rows, position, index_of),
+            KeyPart::Strings(all, _) => prefetch_ahead(all.views(), rows, position, index_of),
         }
     }
 
@@ -125,8 +136,9 @@ impl Chunk {
             while !pending.is_empty() {
                 // A loop of its own lets the cache misses overlap.
                 for run in &pending {
-                    for (word, row) in words[run.clone()].iter_mut().zip(&rows[run.clone()]) {
-                        *word = part.word(*row as usize, depth);
+                    for position in run.clone() {
+                        part.prefetch_ahead(&rows, position);
+                        words[position] = part.word(rows[position] as usize, depth);
                     }
                 }
                 for run in std::mem::take(&mut pending) {
@@ -280,6 +292,7 @@ pub(super) fn group_by_id(ids: &[u32], id_count: usize) -> (Vec<u32>, Vec<u32>) 
     starts.push(position);
     let mut rows = vec![0; ids.len()];
     for (row, id) in ids.iter().enumerate() {
+        prefetch_ahead(&rows, ids, row, |id| next[id as usize] as usize);
         let slot = &mut next[*id as usize];
         rows[*slot as usize] = row as u32;
         *slot += 1;

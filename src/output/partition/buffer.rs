@@ -5,13 +5,12 @@
 use std::collections::HashMap;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch};
-use datafusion::arrow::compute::{
-    CastOptions, cast_with_options, filter_record_batch, interleave_record_batch,
-};
+use datafusion::arrow::compute::{CastOptions, cast_with_options, filter_record_batch};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::hash_utils::RandomState;
+use swath_common::gather::interleave_batches;
 
 /// The rows that are gathered into one batch.
 const GATHER_ROWS_MAX: usize = 8192;
@@ -97,9 +96,8 @@ impl Partition {
                 return Ok(batches[first].slice(start, rows.len()));
             }
             // The kernel does work for each batch that it is given.
-            let used: Vec<&RecordBatch> = batches[first..=last].iter().collect();
             let rows: Vec<_> = rows.iter().map(|(batch, row)| (batch - first, *row)).collect();
-            interleave_record_batch(&used, &rows)
+            interleave_batches(&batches[first..=last], &rows)
         })
     }
 }

@@ -8,10 +8,11 @@ use datafusion::arrow::array::{
     new_null_array,
 };
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer, OffsetBuffer};
-use datafusion::arrow::compute::{cast, take};
+use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::common::utils::SingleRowListArrayBuilder;
 use datafusion::common::{Result, ScalarValue, internal_err, resources_err};
+use swath_common::gather::take;
 use swath_common::string_view;
 
 use super::sort::GroupedRows;
@@ -58,7 +59,7 @@ pub(super) fn list_items(lists: &ListArray, group_indices: &[usize]) -> (Vec<u32
 
 /// Copies rows so that they do not keep much more memory alive than they use.
 pub(super) fn take_owned(column: &ArrayRef, rows: &UInt32Array) -> Result<ArrayRef> {
-    let taken = take(column, rows, None)?;
+    let taken = take(column, rows)?;
     if !taken.data_type().is_nested() {
         return Ok(string_view::compact(&taken, 2.0));
     }
@@ -73,14 +74,14 @@ pub(super) fn take_owned(column: &ArrayRef, rows: &UInt32Array) -> Result<ArrayR
 pub(super) fn take_or_null(column: &ArrayRef, rows: &UInt32Array) -> Result<ArrayRef> {
     match column.is_empty() {
         true => Ok(new_null_array(column.data_type(), rows.len())),
-        false => Ok(take(column, rows, None)?),
+        false => Ok(take(column, rows)?),
     }
 }
 
 impl GroupedRows {
     /// The values of a column, group after group.
     pub(super) fn take(&self, column: &ArrayRef) -> Result<ArrayRef> {
-        Ok(take(column, &UInt32Array::from(self.rows.clone()), None)?)
+        Ok(take(column, &UInt32Array::from(self.rows.clone()))?)
     }
 
     /// Whether each group has a row.
