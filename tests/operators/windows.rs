@@ -171,6 +171,28 @@ fn sorted_output_matches_the_plain_plan() {
 }
 
 #[test]
+fn groups_above_a_window_are_sorted_in_place_of_its_rows() {
+    let plain = session(Engine::builder().threads(1).plain_plans(true), 3000);
+    let steps = "(SELECT many, s, n - lag(n) OVER (PARTITION BY many ORDER BY id) AS step FROM t)";
+    for thread_count in [1, 3] {
+        let fast = session(Engine::builder().threads(thread_count), 3000);
+        query(&fast, "SET swath.small_plan_bytes = 0");
+        for sql in [
+            "SELECT many, max(step) FROM # GROUP BY many ORDER BY many",
+            "SELECT many, s, count(step) FROM # WHERE step > 3 GROUP BY ALL ORDER BY many, s",
+            "SELECT many, sum(step) FROM # GROUP BY many ORDER BY many LIMIT 5 OFFSET 2",
+            "SELECT many, lag(max(step)) OVER (ORDER BY many) FROM # GROUP BY many ORDER BY many",
+        ] {
+            let sql = sql.replace('#', steps);
+            assert_eq!(query(&fast, &sql), query(&plain, &sql), "{sql}");
+            let plan = query(&fast, &format!("EXPLAIN {sql}")).concat().join("\n");
+            let mut aggregates = plan.lines().filter(|line| line.contains("Aggregate"));
+            assert!(!aggregates.any(|line| line.contains("[fallback]")), "{plan}");
+        }
+    }
+}
+
+#[test]
 fn first_rows_of_groups_match_the_plain_plan() {
     let plain = session(Engine::builder().threads(1).plain_plans(true), 500);
     let others = [session(Engine::builder().threads(3).batch_rows(37), 500)];

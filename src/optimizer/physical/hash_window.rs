@@ -57,8 +57,22 @@ fn rewrite(plan: &Plan, needs_order: bool) -> Result<Plan> {
         }
         let needs_input_order = needs_input_order(plan, needs_order);
         let inputs = plan.children().into_iter().map(|input| rewrite(input, needs_input_order));
-        replace_children_if_necessary(Arc::clone(plan), inputs.collect::<Result<_>>()?)
+        let rebuilt =
+            replace_children_if_necessary(Arc::clone(plan), inputs.collect::<Result<_>>()?)?;
+        if needs_order && plan.is::<AggregateExec>() {
+            return restore_order(plan, rebuilt);
+        }
+        Ok(rebuilt)
     })
+}
+
+/// Sorts the groups of an aggregate whose input is no longer sorted. They are fewer than its rows.
+fn restore_order(original: &Plan, rebuilt: Plan) -> Result<Plan> {
+    let Some(order) = original.output_ordering() else { return Ok(rebuilt) };
+    if rebuilt.equivalence_properties().ordering_satisfy(order.clone())? {
+        return Ok(rebuilt);
+    }
+    Ok(Arc::new(SortExec::new(order.clone(), rebuilt).with_preserve_partitioning(true)))
 }
 
 fn replace_window(window: Window, input: &Plan, needs_order: bool) -> Result<Plan> {
@@ -123,11 +137,17 @@ fn needs_input_order(plan: &Plan, needs_order: bool) -> bool {
             call.order_bys().is_empty()
                 && has_property(call.fun().name(), Property::OrderInsensitive)
         });
-        // An aggregate over sorted input is rebuilt for unsorted input, unless it has two phases.
-        let is_single =
-            matches!(aggregate.mode(), AggregateMode::Single | AggregateMode::SinglePartitioned);
+        // An aggregate over sorted input is rebuilt for unsorted input where that is possible.
+        let must_stay_sorted = match aggregate.mode() {
+            // One sort of the groups cannot restore several orders.
+            AggregateMode::Single | AggregateMode::SinglePartitioned => {
+                needs_order && plan.equivalence_properties().oeq_class().len() > 1
+            }
+            AggregateMode::Partial => needs_order,
+            _ => true,
+        };
         let uses_order =
-            *aggregate.input_order_mode() != InputOrderMode::Linear && (needs_order || !is_single);
+            *aggregate.input_order_mode() != InputOrderMode::Linear && must_stay_sorted;
         return !ignores_order || uses_order || aggregate.limit_options().is_some();
     }
     let only_passes_order = plan.is::<ProjectionExec>()
