@@ -227,7 +227,6 @@ pub fn internal_function(name: &str) -> Option<ScalarUDF> {
         datetime::CLAMP_TO_NANOS => Some(datetime::clamp_to_nanos()),
         shift_right::NAME => Some(shift_right::function()),
         math::decimal_product::NAME => Some(math::decimal_product::function()),
-        sum::NARROW_TOTAL => Some(sum::narrow_total()),
         cast::opaque::NAME => Some(cast::opaque::function()),
         bounds::size_check::NAME => Some(bounds::size_check::function()),
         lossless::NAME => Some(lossless::function()),

@@ -134,10 +134,12 @@ mod tests {
     /// A new version of DataFusion may add or move a rule.
     #[test]
     fn the_lists_have_the_rules_of_datafusion_in_their_order() {
+        // DISTINCT aggregates keep sets of values instead.
+        const OMITTED: &str = "single_distinct_aggregation_to_group_by";
         macro_rules! check {
             ($ours:expr, $theirs:expr) => {
                 let mut ours = $ours.into_iter();
-                for rule in $theirs.rules {
+                for rule in $theirs.rules.iter().filter(|rule| rule.name() != OMITTED) {
                     assert!(ours.any(|listed| listed.name() == rule.name()), "{}", rule.name());
                 }
             };

@@ -28,14 +28,12 @@ use datafusion::optimizer::replace_distinct_aggregate::ReplaceDistinctWithAggreg
 use datafusion::optimizer::rewrite_set_comparison::RewriteSetComparison;
 use datafusion::optimizer::scalar_subquery_to_join::ScalarSubqueryToJoin;
 use datafusion::optimizer::simplify_expressions::SimplifyExpressions;
-use datafusion::optimizer::single_distinct_to_groupby::SingleDistinctToGroupBy;
 use datafusion::optimizer::unions_to_filter::UnionsToFilter;
 use swath_plan::dependencies;
 
 use crate::logical::{
-    case_to_filter, distinct_to_group_by, eliminate_group_keys, empty_scan, join_reorder,
-    list_limit_pushdown, outer_to_inner, postpone_left_join, recursive_nullability,
-    window_quantile,
+    case_to_filter, eliminate_group_keys, empty_scan, join_reorder, list_limit_pushdown,
+    outer_to_inner, postpone_left_join, recursive_nullability, window_quantile,
 };
 use crate::rule::{Guard, GuardedRule};
 use crate::workarounds::functional_dependencies::{self, RecomputeDependencies};
@@ -118,10 +116,6 @@ pub(crate) static RULES: LazyLock<Vec<Entry>> = LazyLock::new(|| {
         rule(EliminateOuterJoin::new(), Node(triggers::outer_join)),
         rule(PushDownLimit::new(), node!(Limit)),
         rule(PushDownFilter::new(), Node(triggers::any_filter)).guard(negative_zero::rewrite),
-        // DataFusion's rule handles the aggregates that ours leaves.
-        rule(distinct_to_group_by::RULE, Node(triggers::distinct_call)).for_speed(),
-        rule(SingleDistinctToGroupBy::new(), Node(triggers::distinct_call))
-            .guard(distinct_to_group_by::keep_types),
         rule(EliminateGroupByConstant::new(), Node(triggers::computed_group_key)),
         rule(CommonSubexprEliminate::new(), Node(triggers::repeated_expr))
             .guard(window_key_aliases::rewrite),

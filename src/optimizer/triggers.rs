@@ -8,7 +8,6 @@ use std::mem::discriminant;
 
 use datafusion::common::hash_utils::RandomState;
 use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::logical_expr::expr::AggregateFunctionParams;
 use datafusion::logical_expr::{Expr, ExpressionPlacement, JoinType, LogicalPlan};
 use swath_common::traverse::Traverse;
 use swath_plan::inspect::any_expr;
@@ -17,11 +16,6 @@ use crate::workarounds::stale_schemas::EXTRACTED_PREFIX;
 
 fn has_expr(node: &LogicalPlan, mut is_it: impl FnMut(&Expr) -> bool) -> bool {
     any_expr(node, |expr| Ok(is_it(expr))).unwrap_or(true)
-}
-
-fn has_call(node: &LogicalPlan, is_it: fn(&AggregateFunctionParams) -> bool) -> bool {
-    matches!(node, LogicalPlan::Aggregate(_))
-        && has_expr(node, |it| matches!(it, Expr::AggregateFunction(call) if is_it(&call.params)))
 }
 
 fn has_dependencies(node: &LogicalPlan) -> bool {
@@ -80,12 +74,10 @@ pub(crate) fn computed_group_key(node: &LogicalPlan) -> bool {
         if aggregate.group_expr.iter().any(|key| key.try_as_col().is_none()))
 }
 
-pub(crate) fn distinct_call(node: &LogicalPlan) -> bool {
-    has_call(node, |call| call.distinct)
-}
-
 pub(crate) fn ordered_call(node: &LogicalPlan) -> bool {
-    has_call(node, |call| !call.order_by.is_empty())
+    let is_ordered =
+        |it: &Expr| matches!(it, Expr::AggregateFunction(call) if !call.params.order_by.is_empty());
+    matches!(node, LogicalPlan::Aggregate(_)) && has_expr(node, is_ordered)
 }
 
 pub(crate) fn window_or_ordered_call(node: &LogicalPlan) -> bool {

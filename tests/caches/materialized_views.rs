@@ -12,7 +12,7 @@ use super::reuse::{rows, settle, write_csv};
 use crate::rounds::some_of;
 
 /// Each query, and the reason why it is recomputed if it is not incremental. `$d` is the directory.
-const VIEWS: [(&str, Option<&str>); 13] = [
+const VIEWS: [(&str, Option<&str>); 14] = [
     ("SELECT key, sum(number), avg(half), count(*), min(text) FROM '$d/logs' GROUP BY key", None),
     ("SELECT count(*), max(half) FROM '$d/logs' WHERE number > 500 AND flag", None),
     ("SELECT part, count(DISTINCT text) FROM '$d/logs' GROUP BY part HAVING part < 5", None),
@@ -35,6 +35,7 @@ const VIEWS: [(&str, Option<&str>); 13] = [
     ("SELECT key, number FROM '$d/logs' WHERE number < 20", Some("not aggregated")),
     ("SELECT text FROM '$d/logs' WHERE number < 20 AND random() < 2", Some("calls random()")),
     ("SELECT count(*), max(key) FROM v0", None),
+    ("SELECT count(DISTINCT key), count(key), sum(DISTINCT number) FROM '$d/logs'", None),
     (
         "WITH c AS (FROM '$d/names.csv') SELECT sum(number) FROM '$d/logs' JOIN \
          (FROM c WHERE key = 'k0' UNION ALL FROM c WHERE key > 'k0') USING (key)",

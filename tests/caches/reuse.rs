@@ -66,7 +66,7 @@ pub(crate) fn rows(session: &Session, sql: &str) -> (Vec<String>, u64) {
     (rows, reused)
 }
 
-const AGGREGATES: [&str; 21] = [
+const AGGREGATES: [&str; 23] = [
     "count(*)",
     "count(half)",
     "sum(number)",
@@ -87,8 +87,9 @@ const AGGREGATES: [&str; 21] = [
     "corr(number, half)",
     "covar_pop(number, half)",
     "sum(number) FILTER (WHERE flag)",
-    // This is planned as a GROUP BY on the string column, which is cached.
     "count(DISTINCT text)",
+    "count(DISTINCT half)",
+    "sum(DISTINCT number)",
 ];
 
 /// Aggregates that must never be cached.

@@ -50,6 +50,8 @@ fn aggregates_spill_under_a_limit() {
         // Each group exceeds the memory budget of a partition.
         "SELECT id % 2, count(DISTINCT id), count(DISTINCT k), median(k) FROM t GROUP BY 1 ORDER BY 1",
         "SELECT count(DISTINCT id), count(DISTINCT k), median(k) FROM t",
+        "SELECT sum(DISTINCT k), avg(DISTINCT id / 2), median(DISTINCT k) FROM t",
+        "SELECT id % 2, sum(DISTINCT k), quantile_cont(DISTINCT k, 0.1) FROM t GROUP BY 1 ORDER BY 1",
     ]) {
         assert_eq!(run_spilling(&small, sql), run(&plain, sql), "{sql}");
         let plan = run(&small, &format!("EXPLAIN {sql}")).concat().concat();

@@ -128,12 +128,9 @@ impl Description {
             return Err(GROUPING_SETS.into());
         }
         for (function, filter) in aggregate.aggr_expr().iter().zip(aggregate.filter_expr()) {
-            check_function(
-                function.fun().name(),
-                function.is_distinct(),
-                !function.order_bys().is_empty(),
-            )?;
-            let call = digest(&(function.fun(), function.ignore_nulls(), function.is_reversed()));
+            check_function(function.fun().name(), !function.order_bys().is_empty())?;
+            let flags = [function.is_distinct(), function.ignore_nulls(), function.is_reversed()];
+            let call = digest(&(function.fun(), flags));
             let (arguments, filter) =
                 (digest_exprs(&function.expressions())?, digest_exprs(filter)?);
             self.lines.push(format!("aggregate {call} {arguments:?} {filter:?}"));

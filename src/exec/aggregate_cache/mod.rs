@@ -242,13 +242,16 @@ fn has_sketches(partial: &AggregateExec) -> bool {
 }
 
 /// Makes each task merge the states of its files before the exchange, if it has many. Sketches are
-/// large, and those of a file are still in the CPU cache at that point.
+/// large, and those of a file are still in the CPU cache at that point. DataFusion would merge the
+/// values of DISTINCT with an accumulator for each group.
 fn add_partial_reduce(
     states: Arc<dyn ExecutionPlan>,
     aggregate: &AggregateExec,
     file_count: usize,
 ) -> Result<Arc<dyn ExecutionPlan>> {
-    if file_count < REDUCE_FILES_PER_TASK_MIN * states.output_partitioning().partition_count() {
+    if file_count < REDUCE_FILES_PER_TASK_MIN * states.output_partitioning().partition_count()
+        || aggregate.aggr_expr().iter().any(|call| call.is_distinct())
+    {
         return Ok(states);
     }
     let reduced = phase(aggregate, AggregateMode::PartialReduce, Arc::clone(&states))?;

@@ -105,11 +105,7 @@ fn check_aggregate(aggregate: &Aggregate) -> Result<(), String> {
     }
     for call in find_aggregate_exprs(&aggregate.aggr_expr) {
         if let Expr::AggregateFunction(call) = call {
-            check_function(
-                call.func.name(),
-                call.params.distinct,
-                !call.params.order_by.is_empty(),
-            )?;
+            check_function(call.func.name(), !call.params.order_by.is_empty())?;
         }
     }
     Ok(())
@@ -129,15 +125,8 @@ fn check_join(join: &Join, reads_files: ReadsFiles) -> Result<(), String> {
 }
 
 /// Fails with the reason if the states of an aggregate function cannot be cached.
-pub(super) fn check_function(
-    function: &str,
-    is_distinct: bool,
-    is_ordered: bool,
-) -> Result<(), String> {
+pub(super) fn check_function(function: &str, is_ordered: bool) -> Result<(), String> {
     let name = function.trim_start_matches("swath_");
-    if is_distinct {
-        return Err(format!("{name}(DISTINCT ...) needs the values of all files"));
-    }
     if has_property(function, Property::Holistic) {
         return Err(format!("{name}() needs the values of all files"));
     }

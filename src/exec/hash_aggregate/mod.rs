@@ -38,6 +38,7 @@ mod pre_aggregation;
 mod rows;
 mod scatter;
 mod shared_tables;
+mod short_lists;
 mod single_phase;
 mod spec;
 mod spill;
@@ -46,6 +47,7 @@ mod table_keys;
 mod top_counts;
 mod top_keys;
 mod ungrouped;
+mod ungrouped_counts;
 
 pub(crate) use operator::{HashAggregateExec, PartialHashAggregateExec};
 pub(crate) use partial::partial_states;

@@ -66,9 +66,9 @@ fn replace_ungrouped(aggregate: &AggregateExec) -> Result<Option<Plan>> {
     let reads_rows = matches!(aggregate.mode(), AggregateMode::Partial | AggregateMode::Single);
     let fast = if reads_rows { with_fast_arguments(aggregate)? } else { None };
     let (calls, input) = (aggregate.aggr_expr(), aggregate.input_schema());
-    let has_large_state = calls
-        .iter()
-        .any(|call| large_group::supports(call, &input) || grouped::one_group::is_faster(call));
+    let has_large_state = calls.iter().any(|call| {
+        large_group::supports(call, &input) || grouped::one_group::is_faster(call, &input)
+    });
     let is_pivot = reads_rows
         && Filters::new(aggregate.filter_expr().to_vec(), &aggregate.input().schema())
             .uses_lookups();

@@ -15,14 +15,15 @@ use datafusion::physical_plan::metrics::{
 };
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
-use futures::{StreamExt, TryFutureExt, TryStreamExt};
+use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 
 use super::driver::Aggregation;
 use super::partial::execute_partial;
 use super::partitioning::KeyHasher;
 use super::spec::GroupingSpec;
 use super::spill::{self, SpillContext};
-use super::{Plan, merges_states, planning, ungrouped, with_new_input};
+use super::ungrouped::{self, Accumulated};
+use super::{Plan, merges_states, planning, ungrouped_counts, with_new_input};
 use crate::own_time::{excluded, timed};
 use crate::phase;
 
@@ -41,6 +42,35 @@ impl AggregatePhaseExec {
     /// The aggregate that it replaces.
     pub(crate) fn aggregate(&self) -> &AggregateExec {
         &self.aggregate
+    }
+
+    fn spill_context(
+        &self,
+        partition: usize,
+        task_context: &Arc<TaskContext>,
+    ) -> Result<Arc<SpillContext>> {
+        let metrics = SpillMetrics::new(&self.metrics, partition);
+        Ok(Arc::new(SpillContext::new(Arc::new(self.spec()?), task_context, metrics)))
+    }
+
+    /// Runs a partition of a partial phase without keys, for a final phase that takes over its
+    /// accumulators.
+    pub(super) fn accumulate(
+        &self,
+        partition: usize,
+        task_context: &Arc<TaskContext>,
+    ) -> Result<impl Future<Output = Result<Accumulated>> + use<>> {
+        let phase = Arc::clone(&self.aggregate);
+        let context = self.spill_context(partition, task_context)?;
+        let input = excluded(phase.input().execute(partition, Arc::clone(task_context))?);
+        let metrics = BaselineMetrics::new(&self.metrics, partition);
+        let time = metrics.elapsed_compute().clone();
+        let run = async move {
+            let accumulated = ungrouped::accumulate(&phase, input, &context).await?;
+            metrics.record_output(1);
+            Ok(accumulated)
+        };
+        Ok(timed(run, &time))
     }
 
     fn spec(&self) -> Result<GroupingSpec> {
@@ -100,10 +130,11 @@ impl ExecutionPlan for AggregatePhaseExec {
         let batches = if has_keys && *aggregate.mode() == AggregateMode::Partial {
             let plan: Plan = aggregate;
             execute_partial(&plan, partition, true, task_context)?.boxed()
+        } else if let Some(partial) = ungrouped_counts::find_partial(&self.aggregate) {
+            let context = self.spill_context(partition, &task_context)?;
+            ungrouped_counts::start(aggregate, partial, context)?.into_stream().boxed()
         } else {
-            let metrics = SpillMetrics::new(&self.metrics, partition);
-            let context =
-                Arc::new(SpillContext::new(Arc::new(self.spec()?), &task_context, metrics));
+            let context = self.spill_context(partition, &task_context)?;
             let input = excluded(aggregate.input().execute(partition, task_context)?);
             match has_keys {
                 true if planning::supports_shared_tables(&aggregate) => {

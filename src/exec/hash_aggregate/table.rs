@@ -21,6 +21,7 @@ use swath_functions::aggregate::grouped;
 
 use super::filters::true_rows;
 use super::rows::Rows;
+use super::short_lists::take_groups;
 use super::spec::GroupingSpec;
 use super::table_keys::{FinishedKeys, TableKeys};
 
@@ -136,7 +137,7 @@ impl FinishedGroups {
     pub(super) fn gather(&self, groups: &UInt32Array) -> Result<Vec<ArrayRef>> {
         let mut gathered = self.keys.gather(groups)?;
         for column in &self.columns {
-            gathered.push(take(column, groups, None)?);
+            gathered.push(take_groups(column, groups)?);
         }
         Ok(gathered)
     }

@@ -4,7 +4,7 @@ use crate::registry::Property::{
     CollectsValues, ComparesArguments, Holistic, IgnoresNanBits, KeepsCanonicalNan, ListsArguments,
     OrderInsensitive, OrderSensitive, PicksItem, PicksValue, Quantile, SortsItems, Superlinear,
 };
-use crate::registry::{Entry, Property, function, unlisted};
+use crate::registry::{Entry, function, unlisted};
 
 #[rustfmt::skip]
 pub(crate) static FUNCTIONS: &[Entry] = &[
@@ -254,7 +254,6 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     unlisted("swath_product").properties(&[OrderInsensitive]),
     unlisted("swath_quantiles").properties(&[Holistic]),
     unlisted("swath_list_head").properties(&[OrderSensitive]),
-    unlisted("swath_narrow_total").properties(&[Property::HiddenInExplain]),
     unlisted("swath_quantile_disc").properties(&[PicksItem, SortsItems]),
     unlisted("swath_quantile_lower").properties(&[PicksItem, SortsItems]),
 ];

@@ -29,13 +29,12 @@ use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::utils::format_state_name;
 use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, Coercion, EmitTo, Expr, GroupsAccumulator,
-    Operator, ReversedUDAF, ScalarUDF, Signature, TypeSignature, TypeSignatureClass,
+    Operator, ReversedUDAF, Signature, TypeSignature, TypeSignatureClass,
 };
 use swath_common::error::{Error, ErrorCode};
 
 use super::compensated_sum::{self, Statistic};
 use super::{few_groups, masked_rows, sum_wide};
-use crate::array_udf;
 use crate::math::checked_arithmetic::checked;
 use crate::window::sliding_aggregate::retracting_or_by_rows;
 
@@ -205,18 +204,6 @@ pub(crate) fn state_fields(name: &str, result: &DataType) -> Vec<FieldRef> {
         Arc::new(Field::new(part("sum"), state, true)),
         Arc::new(Field::new(part("count"), DataType::UInt64, false)),
     ]
-}
-
-/// The name of [`narrow_total`].
-pub(crate) const NARROW_TOTAL: &str = "swath_narrow_total";
-
-/// Converts the total of a BIGINT sum that was computed in decimal parts.
-pub fn narrow_total() -> ScalarUDF {
-    array_udf(NARROW_TOTAL, vec![state_type(&DataType::Int64)], DataType::Int64, |arrays| {
-        let narrow = |total: i128| i64::try_from(total).or_else(|_| overflow(&DataType::Int64));
-        let totals = arrays[0].as_primitive::<Decimal128Type>();
-        Ok(Arc::new(totals.try_unary::<_, Int64Type, _>(narrow)?))
-    })
 }
 
 pub fn overflow<T>(result: &DataType) -> Result<T> {

@@ -1,4 +1,4 @@
-//! Expansion of DISTINCT aggregates: on a cluster, all tasks share the work of several
+//! Expansion of DISTINCT aggregates: on a cluster, all tasks share the work of
 //! `count(DISTINCT)`. Otherwise one task for each group would merge all sets of values.
 //!
 //! ```text
@@ -80,9 +80,7 @@ fn expand_aggregate(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
             values.push(value.clone());
         }
     }
-    // One DISTINCT argument is shuffled by the keys, if there are any.
-    let count_min = if group_expr.is_empty() { 1 } else { 2 };
-    if !(count_min..=DISTINCT_VALUES_MAX).contains(&values.len())
+    if !(1..=DISTINCT_VALUES_MAX).contains(&values.len())
         || matches!(group_expr.first(), Some(Expr::GroupingSet(_)))
         || has_many_groups(aggregate)
     {

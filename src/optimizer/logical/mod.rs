@@ -9,11 +9,10 @@
 //! | `computed_structs` | yes | A struct is computed once for all fields that are read |
 //! | `constant_rows` | yes | Literals and their casts are evaluated straight to a batch |
 //! | `decode_dictionaries` | yes | Categorical columns are dictionaries only in the result |
-//! | `distinct_to_group_by` | yes | `count(DISTINCT x)` groups by `x` first |
 //! | `eager_aggregation` | yes | Rows are aggregated by their join keys before the join |
 //! | `eliminate_group_keys` | yes | Keys derived from other keys are computed per group |
 //! | `empty_scan` | yes | A scan whose filter is never true is an empty relation |
-//! | `expand_distinct` | yes | On a cluster, several DISTINCT aggregates group by their values first |
+//! | `expand_distinct` | yes | On a cluster, DISTINCT aggregates group by their values first |
 //! | `grouping_sets` | yes | ROLLUP and CUBE derive their sets from the finest groups |
 //! | `join_reorder` | yes | Inner and semi joins are ordered by estimated size |
 //! | `list_limit_pushdown` | yes | An ordered list keeps only the items that are read |
@@ -44,7 +43,6 @@ pub mod common_subplan;
 pub(crate) mod computed_structs;
 pub mod constant_rows;
 pub mod decode_dictionaries;
-pub(crate) mod distinct_to_group_by;
 pub(crate) mod eager_aggregation;
 pub(crate) mod eliminate_group_keys;
 pub(crate) mod empty_scan;

@@ -122,17 +122,6 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
-        name: "distinct_widens_sum",
-        files: &["src/optimizer/logical/distinct_to_group_by.rs"],
-        defect: "Beside a DISTINCT aggregate, a decimal sum gets more digits than the operators \
-                 above it expect.",
-        sql: "SELECT count(DISTINCT k), sum(f) > 0, sum(d) > min(d) FROM (VALUES (1, 2::DECIMAL(5, \
-              2), 1::DOUBLE)) t(k, d, f)",
-        plain: Gives(Error(&["comparison operation"])),
-        right: Rows("1 true false"),
-        ..DEFAULT
-    },
-    Workaround {
         name: "window_key_aliases",
         files: &["src/optimizer/workarounds/window_key_aliases.rs"],
         defect: "A common key gets an alias in only some calls of a window, which fails an \

@@ -3,10 +3,13 @@
 //! IDs, dates and the dictionary codes of strings have small ranges. In few groups, a bit for each
 //! possible pair then takes a fraction of the memory of the pairs, and needs no deduplication.
 
+use std::any::Any;
 use std::marker::PhantomData;
 
 use datafusion::arrow::buffer::{Buffer, ScalarBuffer};
 use datafusion::arrow::datatypes::ArrowNativeType;
+use swath_common::cpu::with_best_instructions;
+use swath_common::parallel::map_in_parallel;
 
 use super::pair_set::{PairSet, Pairs};
 
@@ -16,10 +19,12 @@ const WORDS_PER_PAIR_MAX: usize = 1;
 const OUTSIDE_PAIRS_MIN: usize = 1024;
 /// ... and for one in this many of its words, which are all copied.
 const WORDS_PER_OUTSIDE_PAIR: usize = 8;
+/// A bitmap is saturated if fewer than one in this many pairs are new.
+const SATURATED_RATIO: usize = 32;
 
 /// For each group from 0, the same consecutive words of all possible keys.
 #[derive(Default)]
-struct Bitmap {
+pub(super) struct Bitmap {
     first_word: u64,
     words_per_group: usize,
     group_count: usize,
@@ -28,14 +33,25 @@ struct Bitmap {
 }
 
 impl Bitmap {
+    /// The word that has the bit of a pair.
+    #[inline(always)]
+    fn locate(&self, group: u32, key: u64) -> Option<usize> {
+        let offset = (key / 64).wrapping_sub(self.first_word);
+        if offset >= self.words_per_group as u64 || group as usize >= self.group_count {
+            return None;
+        }
+        Some((group as usize).wrapping_mul(self.words_per_group).wrapping_add(offset as usize))
+    }
+
+    #[inline(always)]
+    pub(super) fn contains(&self, group: u32, key: u64) -> bool {
+        self.locate(group, key).is_some_and(|at| self.words[at] >> (key % 64) & 1 == 1)
+    }
+
     /// Returns false if the pair has no bit.
     #[inline(always)]
     fn insert(&mut self, group: u32, key: u64) -> bool {
-        let offset = (key / 64).wrapping_sub(self.first_word);
-        if offset >= self.words_per_group as u64 || group as usize >= self.group_count {
-            return false;
-        }
-        let at = (group as usize).wrapping_mul(self.words_per_group).wrapping_add(offset as usize);
+        let Some(at) = self.locate(group, key) else { return false };
         let (word, bit) = (&mut self.words[at], 1 << (key % 64));
         self.pair_count = self.pair_count.wrapping_add(usize::from(*word & bit == 0));
         *word |= bit;
@@ -44,6 +60,67 @@ impl Bitmap {
 
     fn groups(&self) -> impl Iterator<Item = &[u64]> {
         self.words.chunks(self.words_per_group.max(1))
+    }
+
+    pub(super) fn pair_count(&self) -> usize {
+        self.pair_count
+    }
+
+    /// Adds the number of pairs of each group to its count.
+    pub(super) fn add_counts(&self, counts: &mut [i64]) {
+        for (count, words) in counts.iter_mut().zip(self.groups()) {
+            *count += count_bits(words) as i64;
+        }
+    }
+
+    /// Appends all pairs to these columns.
+    pub(super) fn list_pairs<K: ArrowNativeType>(&self, groups: &mut Vec<u32>, keys: &mut Vec<K>) {
+        groups.reserve(self.pair_count);
+        keys.reserve(self.pair_count);
+        for (group, words) in (0..).zip(self.groups()) {
+            for (position, mut word) in (self.first_word..).zip(words.iter().copied()) {
+                while word != 0 {
+                    let key = position * 64 + u64::from(word.trailing_zeros());
+                    keys.push(K::usize_as(key as usize));
+                    word &= word - 1;
+                }
+            }
+            groups.resize(keys.len(), group);
+        }
+    }
+
+    /// The pairs of several bitmaps, each with the final group of each of its own groups. `None` if
+    /// they are too far apart for one bitmap.
+    pub(super) fn unite(
+        parts: &[(&Bitmap, &[usize])],
+        group_count: usize,
+        thread_count: usize,
+    ) -> Option<Bitmap> {
+        let parts = Vec::from_iter(parts.iter().filter(|(bitmap, _)| bitmap.pair_count > 0));
+        let first_word = parts.iter().map(|(bitmap, _)| bitmap.first_word).min()?;
+        let ends = parts.iter().map(|(it, _)| it.first_word + it.words_per_group as u64);
+        let words_per_group = usize::try_from(ends.max()? - first_word).ok()?;
+        let pair_count: usize = parts.iter().map(|(bitmap, _)| bitmap.pair_count).sum();
+        let len = words_per_group.checked_mul(group_count)?;
+        if len > 2 * pair_count * WORDS_PER_PAIR_MAX {
+            return None;
+        }
+        let mut words = vec![0; len];
+        let run_groups = group_count.div_ceil(thread_count);
+        let runs = words.chunks_mut(run_groups * words_per_group).enumerate().collect();
+        let counts = map_in_parallel(runs, thread_count, |(run, words): (usize, &mut [u64])| {
+            let groups = parts.iter().flat_map(|(bitmap, groups)| {
+                let offset = (bitmap.first_word - first_word) as usize;
+                bitmap.groups().zip(*groups).map(move |(own, group)| (own, *group, offset))
+            });
+            for (own, group, offset) in groups.filter(|(_, group, _)| group / run_groups == run) {
+                let start = group % run_groups * words_per_group + offset;
+                words[start..].iter_mut().zip(own).for_each(|(word, own)| *word |= own);
+            }
+            count_bits(words)
+        });
+        let pair_count = counts.into_iter().sum();
+        Some(Bitmap { first_word, words_per_group, group_count, words, pair_count })
     }
 
     /// The same pairs with bits for all that are within these bounds, if that takes few words.
@@ -69,6 +146,13 @@ impl Bitmap {
     }
 }
 
+fn count_bits(words: &[u64]) -> usize {
+    with_best_instructions(
+        #[inline(always)]
+        || words.iter().fold(0_usize, |count, word| count.wrapping_add(word.count_ones() as usize)),
+    )
+}
+
 /// The extremes of all pairs that had no bit. They only widen, so each bitmap covers the one before.
 #[derive(Clone, Copy)]
 struct Bounds {
@@ -83,6 +167,8 @@ pub(super) struct DensePairs<K> {
     outside: Box<dyn PairSet>,
     new_outside: fn() -> Box<dyn PairSet>,
     bounds: Bounds,
+    /// Whether few of the last pairs were new. Testing a bit is then faster than setting it again.
+    is_saturated: bool,
     key_type: PhantomData<K>,
 }
 
@@ -94,6 +180,7 @@ impl<K: ArrowNativeType + Into<u64>> DensePairs<K> {
             outside: new_outside(),
             new_outside,
             bounds: Bounds { key_min: u64::MAX, key_max: 0, group_max: 0 },
+            is_saturated: false,
             key_type: PhantomData,
         }
     }
@@ -105,12 +192,18 @@ impl<K: ArrowNativeType + Into<u64>> DensePairs<K> {
         }
         let keys = ScalarBuffer::<K>::new(pairs.keys, 0, pairs.groups.len());
         let (mut outside_groups, mut outside_keys) = (Vec::new(), Vec::<K>::new());
+        let count_before = self.bitmap.pair_count;
+        let is_saturated = self.is_saturated;
         for (group, key) in pairs.groups.iter().zip(keys.iter()) {
+            if is_saturated && self.bitmap.contains(*group, K::into(*key)) {
+                continue;
+            }
             if !self.bitmap.insert(*group, K::into(*key)) {
                 outside_groups.push(*group);
                 outside_keys.push(*key);
             }
         }
+        self.is_saturated = (self.bitmap.pair_count - count_before) * SATURATED_RATIO < keys.len();
         Pairs { groups: outside_groups, keys: Buffer::from_vec(outside_keys), counts: Vec::new() }
     }
 
@@ -156,9 +249,7 @@ impl<K: ArrowNativeType + Into<u64>> PairSet for DensePairs<K> {
 
     fn count_by_group(&self, group_count: usize) -> Vec<i64> {
         let mut counts = self.outside.count_by_group(group_count);
-        for (count, words) in counts.iter_mut().zip(self.bitmap.groups()) {
-            *count += words.iter().map(|word| i64::from(word.count_ones())).sum::<i64>();
-        }
+        self.bitmap.add_counts(&mut counts);
         counts
     }
 
@@ -169,24 +260,14 @@ impl<K: ArrowNativeType + Into<u64>> PairSet for DensePairs<K> {
             return outside;
         }
         let (mut groups, mut keys) = (Vec::with_capacity(len), Vec::<K>::with_capacity(len));
-        for (group, words) in (0..).zip(self.bitmap.groups()) {
-            for (position, mut word) in (self.bitmap.first_word..).zip(words.iter().copied()) {
-                while word != 0 {
-                    let key = position * 64 + u64::from(word.trailing_zeros());
-                    keys.push(K::usize_as(key as usize));
-                    word &= word - 1;
-                }
-            }
-            groups.resize(keys.len(), group);
-        }
+        self.bitmap.list_pairs(&mut groups, &mut keys);
         keys.extend_from_slice(&ScalarBuffer::<K>::new(outside.keys, 0, outside.groups.len()));
         groups.extend(outside.groups);
         Pairs { groups, keys: Buffer::from_vec(keys), counts: Vec::new() }
     }
 
-    fn into_chunks(mut self: Box<Self>) -> Box<dyn Iterator<Item = Pairs> + Send> {
-        let outside = std::mem::replace(&mut self.outside, (self.new_outside)());
-        Box::new(outside.into_chunks().chain(std::iter::once_with(|| self.into_pairs())))
+    fn into_partitions(self: Box<Self>) -> (Box<dyn Any + Send>, Bitmap) {
+        (self.outside.into_partitions().0, self.bitmap)
     }
 
     fn size(&self) -> usize {

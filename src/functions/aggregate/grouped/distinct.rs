@@ -1,4 +1,4 @@
-//! DISTINCT for any aggregate: [`ValueCounts`] removes the repeated pairs of a group and a value,
+//! DISTINCT for any aggregate: `ValueCounts` removes the repeated pairs of a group and a value,
 //! and the same call without DISTINCT gets the others.
 
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use datafusion::arrow::array::{ArrayRef, BooleanArray};
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::common::{Result, ScalarValue};
-use datafusion::logical_expr::EmitTo;
+use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::{AggregateExprBuilder, AggregateFunctionExpr};
 use datafusion::physical_expr::expressions::Literal;
 
@@ -18,8 +18,8 @@ use crate::registry::{Property, has_property};
 
 /// A call without its DISTINCT. It skips NULLs, and takes its values in any order.
 #[derive(Debug)]
-pub(in crate::aggregate) struct PlainCall {
-    call: AggregateFunctionExpr,
+pub struct PlainCall {
+    pub call: Arc<AggregateFunctionExpr>,
     /// The arguments after the first.
     constants: Vec<ScalarValue>,
 }
@@ -57,18 +57,49 @@ pub(super) fn summary(
     // An ORDER BY gives the direction of a percentile.
     let is_same =
         call.order_bys().is_empty() && plain.field().data_type() == call.field().data_type();
-    (is_same && plain.groups_accumulator_supported())
-        .then(|| (Summary::Call(Arc::new(PlainCall { call: plain, constants })), value_type))
+    if !is_same || !plain.groups_accumulator_supported() {
+        return None;
+    }
+    let plain = PlainCall { call: Arc::new(plain), constants };
+    Some((Summary::Call(Arc::new(plain)), value_type))
 }
 
 impl PlainCall {
+    /// That of a DISTINCT call other than a count, if its state is a list of its values.
+    pub fn find(call: &AggregateFunctionExpr, input: &SchemaRef) -> Option<Arc<PlainCall>> {
+        match summary(call, input)? {
+            (Summary::Call(plain), _) => Some(plain),
+            _ => None,
+        }
+    }
+
+    /// The arguments for the distinct values among some.
+    ///
+    /// # Errors
+    /// Those of `parts`.
+    pub fn distinct_arguments(
+        &self,
+        parts: impl Iterator<Item = Result<ArrayRef>>,
+        value_type: &DataType,
+    ) -> Result<Vec<ArrayRef>> {
+        let mut set = ValueCounts::new(Summary::Count, value_type);
+        for part in parts {
+            let part = [part?];
+            set.update_batch(&part, &vec![0; part[0].len()], None, 1)?;
+        }
+        self.arguments(set.into_values()?)
+    }
+
+    fn arguments(&self, values: ArrayRef) -> Result<Vec<ArrayRef>> {
+        let len = values.len();
+        let constants = self.constants.iter().map(|constant| constant.to_array_of_size(len));
+        std::iter::once(Ok(values)).chain(constants).collect()
+    }
+
     /// The result for each group.
     pub(super) fn evaluate(&self, values: &ArrayRef, grouped: &GroupedRows) -> Result<ArrayRef> {
         let groups = Vec::from_iter(grouped.group_of_rows().into_iter().map(|it| it as usize));
-        let mut arguments = vec![grouped.take(values)?];
-        for constant in &self.constants {
-            arguments.push(constant.to_array_of_size(groups.len())?);
-        }
+        let arguments = self.arguments(grouped.take(values)?)?;
         // Without a filter, accumulators assume that every group has a row.
         let all = BooleanArray::from(BooleanBuffer::new_set(groups.len()));
         let mut accumulator = self.call.create_groups_accumulator()?;

@@ -6,7 +6,7 @@
 
 mod arrays;
 mod dense_pairs;
-mod distinct;
+pub mod distinct;
 pub mod list_head;
 pub mod merged_counts;
 pub mod one_group;

@@ -1,39 +1,62 @@
 //! A grouped accumulator for an aggregate without GROUP BY.
 
+use std::any::Any;
 use std::fmt;
 
 use datafusion::arrow::array::{ArrayRef, new_empty_array};
-use datafusion::arrow::datatypes::DataType;
-use datafusion::common::{Result, ScalarValue};
+use datafusion::arrow::datatypes::{DataType, SchemaRef};
+use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{Accumulator, EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use parking_lot::Mutex;
 
-use super::distinct_count_type;
-use super::value_counts::{Summary, ValueCounts};
+use super::{distinct, merged_counts};
 use crate::aggregate::mode_histogram::FrequencyAggregate;
+use crate::registry::{Property, has_property};
 use crate::window::sliding_aggregate::without_sliding;
 
 /// Whether the grouped accumulator of a call is faster than its own, even for one group.
-pub fn is_faster(call: &AggregateFunctionExpr) -> bool {
+pub fn is_faster(call: &AggregateFunctionExpr, input: &SchemaRef) -> bool {
+    let lists_distinct_values = call.is_distinct()
+        && has_property(call.fun().name(), Property::CollectsValues)
+        && call.groups_accumulator_supported();
     without_sliding(call.fun()).inner().is::<FrequencyAggregate>()
-        || distinct_count_type(call).is_some()
+        || lists_distinct_values
+        || distinct::summary(call, input).is_some()
 }
 
 /// The fastest accumulator of a call. It can be evaluated only once, so windows cannot use it.
 ///
 /// # Errors
 /// Those of creating the call's accumulators.
-pub fn create_accumulator(call: &AggregateFunctionExpr) -> Result<Box<dyn Accumulator>> {
-    if !is_faster(call) {
+pub fn create_accumulator(
+    call: &AggregateFunctionExpr,
+    input: &SchemaRef,
+) -> Result<Box<dyn Accumulator>> {
+    if !is_faster(call, input) {
         return call.create_accumulator();
     }
-    let grouped = match distinct_count_type(call) {
-        Some(value_type) => Box::new(ValueCounts::new(Summary::Count, &value_type)),
-        None => call.create_groups_accumulator()?,
-    };
+    let grouped = super::create_accumulator(call, input)?;
     let fields = call.state_fields()?;
     wrap(grouped, fields.iter().map(|field| field.data_type()))
+}
+
+/// The result of the accumulators of one `count(DISTINCT x)` from [`create_accumulator`].
+///
+/// # Errors
+/// If they are of another call.
+pub fn count_distinct(
+    accumulators: Vec<Box<dyn Accumulator>>,
+    thread_count: usize,
+) -> Result<ArrayRef> {
+    let mut sets = Vec::new();
+    for accumulator in accumulators {
+        let Ok(group) = (accumulator as Box<dyn Any>).downcast::<OneGroup>() else {
+            return internal_err!("an accumulator of a distinct count has no set");
+        };
+        sets.push((group.0.into_inner(), &[0][..]));
+    }
+    merged_counts::count_distinct(sets, 1, thread_count)
 }
 
 /// A grouped accumulator, whose states have these types, as that of one group.
@@ -158,7 +181,7 @@ mod tests {
                 let function = context.udaf(name).expect("registered");
                 let call = AggregateExprBuilder::new(function, vec![Arc::new(Column::new("x", 0))]);
                 let call = call.schema(Arc::clone(&schema)).alias(name).build().expect("a call");
-                assert!(is_faster(&call), "{name} of {data_type}");
+                assert!(is_faster(&call, &schema), "{name} of {data_type}");
             }
         }
     }

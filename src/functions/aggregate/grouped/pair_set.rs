@@ -1,14 +1,19 @@
 //! A set of pairs of a group and a fixed-width key, with lazy deduplication.
 //!
 //! One large hash table would miss the cache for each row. Here pairs are appended to hash
-//! partitions, which are deduplicated one at a time with a small table. The first partition is the
-//! sample that shows when this frees enough memory to be worth the time.
+//! partitions, which are deduplicated one at a time with a small table. The shortest partition is
+//! the sample that shows when this frees enough memory to be worth the time.
+//!
+//! Without counts, the key alone selects the partition. The sets of all tasks can then be merged
+//! partition by partition, although they number their groups differently.
+
+use std::any::Any;
 
 use datafusion::arrow::buffer::{Buffer, ScalarBuffer};
 use datafusion::arrow::datatypes::ArrowNativeType;
 use swath_common::hash_index::mix;
 
-use super::dense_pairs::DensePairs;
+use super::dense_pairs::{Bitmap, DensePairs};
 
 /// Fewer pairs are not deduplicated before they are needed.
 const BUFFERED_MIN: usize = 2048;
@@ -16,6 +21,8 @@ const BUFFERED_MIN: usize = 2048;
 const PARTITION_LEN_MAX: usize = 8192;
 const SPLIT_FACTOR: usize = 16;
 const PARTITIONS_MAX: usize = 256;
+/// So many pairs are sorted by partition within the processor's cache.
+const SCATTERED_PAIRS: usize = 8192;
 
 /// Pairs as columns.
 pub(super) struct Pairs {
@@ -36,8 +43,8 @@ pub(super) trait PairSet: Send + Sync {
     /// The number of pairs of each group, including remaining duplicates.
     fn count_by_group(&self, group_count: usize) -> Vec<i64>;
     fn into_pairs(self: Box<Self>) -> Pairs;
-    /// The same pairs in parts, whose memory is freed one by one.
-    fn into_chunks(self: Box<Self>) -> Box<dyn Iterator<Item = Pairs> + Send>;
+    /// The [`Partitions`] of the set, and the pairs that are in none.
+    fn into_partitions(self: Box<Self>) -> (Box<dyn Any + Send>, Bitmap);
     fn size(&self) -> usize;
 }
 
@@ -69,18 +76,72 @@ impl<K: Copy> Pair<K, 0> {
 }
 
 impl<K: Copy + Into<u128>, const COUNTS: usize> Pair<K, COUNTS> {
-    /// The lowest bits select the partition, and the others the slot.
     #[inline(always)]
-    pub(super) fn hash(self) -> usize {
+    fn key_hash(self) -> u64 {
         let key: u128 = K::into(self.key);
-        let hash = mix(mix(0, (key >> 64) as u64), key as u64);
-        mix(hash, u64::from(self.group)) as usize
+        mix(mix(0, (key >> 64) as u64), key as u64)
+    }
+
+    #[inline(always)]
+    fn hash(self) -> usize {
+        mix(self.key_hash(), u64::from(self.group)) as usize
+    }
+
+    /// Its lowest bits select the partition.
+    #[inline(always)]
+    pub(super) fn partition_hash(self) -> usize {
+        if COUNTS == 0 { mix(self.key_hash(), 0) as usize } else { self.hash() }
+    }
+}
+
+/// Lists of pairs, whose number is a power of two.
+pub(super) type Partitions<K, const COUNTS: usize> = Vec<Vec<Pair<K, COUNTS>>>;
+
+/// The number of partitions that a set of so many distinct pairs would have.
+pub(super) fn count_partitions(pair_count: usize) -> usize {
+    let mut count = 1;
+    while pair_count / count > PARTITION_LEN_MAX && count < PARTITIONS_MAX {
+        count *= SPLIT_FACTOR;
+    }
+    count
+}
+
+/// Appends each item to the list that the lowest bits of its hash select.
+pub(super) fn scatter<T: Copy>(lists: &mut [Vec<T>], mut items: impl Iterator<Item = (usize, T)>) {
+    let mask = lists.len() - 1;
+    if lists.len() < PARTITIONS_MAX {
+        return items.for_each(|(hash, item)| lists[hash & mask].push(item));
+    }
+    // With this many lists, appending single items would wait for one cache miss after another.
+    let mut unsorted: Vec<(u8, T)> = Vec::new();
+    let mut sorted = Vec::new();
+    loop {
+        unsorted.clear();
+        unsorted.extend(items.by_ref().take(SCATTERED_PAIRS).map(|(hash, it)| (hash as u8, it)));
+        let Some((_, filler)) = unsorted.first() else { return };
+        sorted.resize(unsorted.len(), *filler);
+        let mut next = [0_usize; PARTITIONS_MAX];
+        unsorted.iter().for_each(|(list, _)| next[usize::from(*list)] += 1);
+        let mut position = 0;
+        for slot in &mut next {
+            let count = std::mem::replace(slot, position);
+            position += count;
+        }
+        for (list, item) in &unsorted {
+            let slot = &mut next[usize::from(*list)];
+            sorted[*slot] = *item;
+            *slot = slot.wrapping_add(1);
+        }
+        let mut start = 0;
+        for (list, end) in lists.iter_mut().zip(next) {
+            list.extend_from_slice(&sorted[start..end]);
+            start = end;
+        }
     }
 }
 
 struct Partitioned<K: Copy, const COUNTS: usize> {
-    /// Their number is a power of two.
-    partitions: Vec<Vec<Pair<K, COUNTS>>>,
+    partitions: Partitions<K, COUNTS>,
     /// The number of pairs that may be added before the next compaction.
     room: usize,
 }
@@ -93,18 +154,19 @@ impl<K: ArrowNativeType + Into<u128>, const COUNTS: usize> Partitioned<K, COUNTS
     fn append(&mut self, pairs: impl Iterator<Item = Pair<K, COUNTS>>) {
         match self.partitions.as_mut_slice() {
             [only] => only.extend(pairs),
-            partitions => {
-                let mask = partitions.len() - 1;
-                for pair in pairs {
-                    partitions[pair.hash() & mask].push(pair);
-                }
-            }
+            partitions => scatter(partitions, pairs.map(|pair| (pair.partition_hash(), pair))),
         }
+    }
+
+    /// The index of the sample. A key that many groups have must not be in it.
+    fn find_shortest(&self) -> usize {
+        (0..self.partitions.len()).min_by_key(|idx| self.partitions[*idx].len()).unwrap_or(0)
     }
 
     fn make_room(&mut self) {
         self.compact();
-        let (sample_len, count) = (self.partitions[0].len(), self.partitions.len());
+        let sample_len = self.partitions[self.find_shortest()].len();
+        let count = self.partitions.len();
         self.room = (2 * sample_len * count).max(self.pair_count()).max(BUFFERED_MIN);
         if sample_len > PARTITION_LEN_MAX && count < PARTITIONS_MAX {
             let finer = vec![Vec::new(); count * SPLIT_FACTOR];
@@ -112,23 +174,6 @@ impl<K: ArrowNativeType + Into<u128>, const COUNTS: usize> Partitioned<K, COUNTS
                 self.append(pairs.into_iter());
             }
         }
-    }
-
-    fn merge_duplicates(partitions: &mut [Vec<Pair<K, COUNTS>>]) {
-        let mut slots = Vec::new();
-        partitions.iter_mut().for_each(|partition| merge_duplicates(partition, &mut slots));
-    }
-
-    fn to_columns(partitions: Vec<Vec<Pair<K, COUNTS>>>) -> Pairs {
-        let len = partitions.iter().map(Vec::len).sum();
-        let (mut groups, mut keys) = (Vec::with_capacity(len), Vec::<K>::with_capacity(len));
-        let mut counts = Vec::with_capacity(len * COUNTS);
-        for pairs in partitions {
-            groups.extend(pairs.iter().map(|pair| pair.group));
-            keys.extend(pairs.iter().map(|pair| pair.key));
-            counts.extend(pairs.iter().flat_map(|pair| pair.count));
-        }
-        Pairs { groups, keys: Buffer::from_vec(keys), counts }
     }
 }
 
@@ -175,23 +220,33 @@ impl<K: ArrowNativeType + Into<u128>, const COUNTS: usize> PairSet for Partition
             }
             let end = groups.len().min(start + self.room);
             let rows = keys[start..end].iter().zip(&groups[start..end]).zip(start..end);
-            self.append(rows.map(|((&key, &group), at)| {
+            let mut previous = None;
+            let mut added_count = 0_usize;
+            self.append(rows.filter_map(|((&key, &group), at)| {
+                // The rows of a user or an order are often adjacent.
+                if COUNTS == 0 && previous.replace((key, group)) == Some((key, group)) {
+                    return None;
+                }
+                added_count = added_count.wrapping_add(1);
                 let count = counts.get(at).copied().unwrap_or(1);
-                Pair { key, group, count: [count; COUNTS] }
+                Some(Pair { key, group, count: [count; COUNTS] })
             }));
-            self.room -= end - start;
+            self.room -= added_count;
             start = end;
         }
     }
 
     fn deduplicate(&mut self) {
-        Self::merge_duplicates(&mut self.partitions);
+        let mut slots = Vec::new();
+        self.partitions.iter_mut().for_each(|partition| merge_duplicates(partition, &mut slots));
     }
 
     fn compact(&mut self) {
-        Self::merge_duplicates(&mut self.partitions[..1]);
-        if self.pair_count() >= 2 * self.partitions[0].len() * self.partitions.len() {
-            Self::merge_duplicates(&mut self.partitions[1..]);
+        let sample = self.find_shortest();
+        merge_duplicates(&mut self.partitions[sample], &mut Vec::new());
+        let count = self.partitions.len();
+        if count > 1 && self.pair_count() >= 2 * self.partitions[sample].len() * count {
+            self.deduplicate();
         }
     }
 
@@ -206,11 +261,20 @@ impl<K: ArrowNativeType + Into<u128>, const COUNTS: usize> PairSet for Partition
     }
 
     fn into_pairs(self: Box<Self>) -> Pairs {
-        Self::to_columns(self.partitions)
+        let len = self.pair_count();
+        let mut groups = Vec::with_capacity(len);
+        let mut keys = Vec::<K>::with_capacity(len);
+        let mut counts = Vec::with_capacity(len * COUNTS);
+        for pairs in self.partitions {
+            groups.extend(pairs.iter().map(|pair| pair.group));
+            keys.extend(pairs.iter().map(|pair| pair.key));
+            counts.extend(pairs.iter().flat_map(|pair| pair.count));
+        }
+        Pairs { groups, keys: Buffer::from_vec(keys), counts }
     }
 
-    fn into_chunks(self: Box<Self>) -> Box<dyn Iterator<Item = Pairs> + Send> {
-        Box::new(self.partitions.into_iter().map(|pairs| Self::to_columns(vec![pairs])))
+    fn into_partitions(self: Box<Self>) -> (Box<dyn Any + Send>, Bitmap) {
+        (Box::new(self.partitions), Bitmap::default())
     }
 
     fn size(&self) -> usize {
@@ -234,6 +298,28 @@ mod tests {
         set.deduplicate();
         assert_eq!(set.count_by_group(2), [i64::from(distinct / 2); 2]);
         assert!(set.into_pairs().counts.iter().all(|count| *count == u64::from(repeats)));
+    }
+
+    #[test]
+    fn a_key_of_many_groups_does_not_delay_deduplication() {
+        for key in 0..16_u64 {
+            let mut set = Partitioned::<u64, 0>::new();
+            let groups = Vec::from_iter((0..300_000).map(|row| row % 20_000));
+            let keys = Buffer::from_vec(vec![key; groups.len()]);
+            set.add(Pairs { groups, keys, counts: Vec::new() });
+            assert!(set.pair_count() <= 5 * 20_000, "{key}");
+        }
+    }
+
+    #[test]
+    fn adjacent_duplicates_are_not_stored() {
+        let mut set = Partitioned::<u64, 0>::new();
+        let (groups, keys): (Vec<u32>, Vec<u64>) =
+            (0..900_u32).map(|row| (row / 3 % 2, u64::from(row / 9))).unzip();
+        set.add(Pairs { groups, keys: Buffer::from_vec(keys), counts: Vec::new() });
+        assert_eq!(set.pair_count(), 300);
+        set.deduplicate();
+        assert_eq!(set.count_by_group(2), [100, 100]);
     }
 
     #[test]

@@ -43,6 +43,10 @@ pub(super) struct GroupedRows {
 impl GroupedRows {
     /// Arranges rows by their groups, within which they keep their order.
     pub(super) fn new(groups: &[u32], group_count: usize) -> Self {
+        if group_count == 1 {
+            let rows = (0..groups.len() as u32).collect();
+            return GroupedRows { rows, offsets: vec![0, groups.len()] };
+        }
         // Shifted by one, so that the cursor of a group ends as the start of the next one.
         let mut offsets = vec![0; group_count + 2];
         for group in groups {

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, BooleanArray, Float64Array, Int64Array, MapArray, StructArray,
-    UInt32Array, UInt64Array,
+    UInt32Array, UInt64Array, new_null_array,
 };
-use datafusion::arrow::compute::take;
+use datafusion::arrow::compute::{concat, filter, is_not_null, take};
 use datafusion::arrow::datatypes::{DataType, Field, UInt64Type};
 use datafusion::common::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
@@ -18,7 +18,7 @@ use swath_common::comparison_key::{ASCENDING, comparator, equality_key, has_inte
 
 use super::arrays::{check_count, list_items, selected_rows, take_or_null};
 use super::distinct::PlainCall;
-use super::merged_counts::Part;
+use super::merged_counts::{Part, PartPairs};
 use super::pair_set::{PairSet, Pairs, new_pair_set};
 use super::sort::{GroupedRows, RowOrder};
 use super::value_keys::ValueKeys;
@@ -69,6 +69,8 @@ pub(in crate::aggregate) struct ValueCounts {
     value_type: DataType,
     keys: ValueKeys,
     pairs: Box<dyn PairSet>,
+    /// Whether each of the first groups has NULL, if the summary keeps it. It has no key.
+    has_null: Vec<bool>,
     group_count: usize,
 }
 
@@ -88,9 +90,16 @@ impl ValueCounts {
     }
 
     pub(in crate::aggregate) fn new(summary: Summary, value_type: &DataType) -> Self {
-        let keys = ValueKeys::new(value_type, summary.keeps_nulls());
+        let keys = ValueKeys::new(value_type);
         let pairs = new_pair_set(keys.key_bytes(), summary.count_max().is_some());
-        ValueCounts { summary, value_type: value_type.clone(), keys, pairs, group_count: 0 }
+        ValueCounts {
+            summary,
+            value_type: value_type.clone(),
+            keys,
+            pairs,
+            has_null: Vec::new(),
+            group_count: 0,
+        }
     }
 
     pub(super) fn is_count(&self) -> bool {
@@ -102,11 +111,16 @@ impl ValueCounts {
     }
 
     pub(super) fn into_part(self) -> Result<Part> {
-        Ok(Part {
-            pair_count: self.pairs.pair_count(),
-            pairs: self.pairs.into_chunks(),
-            dictionary: self.keys.into_dictionary()?,
-        })
+        let pair_count = self.pairs.pair_count();
+        let (partitions, bitmap) = self.pairs.into_partitions();
+        let dictionary = self.keys.into_dictionary()?;
+        Ok(Part { pair_count, pairs: PartPairs::Set(partitions, bitmap), dictionary })
+    }
+
+    /// The distinct values of each group, in no order.
+    pub(super) fn into_values(mut self) -> Result<ArrayRef> {
+        self.pairs.deduplicate();
+        self.keys.decode(self.pairs.into_pairs().keys, &self.value_type)
     }
 
     fn empty(&self) -> Self {
@@ -116,6 +130,15 @@ impl ValueCounts {
     /// Adds values to their groups. Without `counts`, each occurs once.
     fn add(&mut self, values: &ArrayRef, groups: Vec<u32>, counts: Vec<u64>) -> Result<()> {
         check_count(self.group_count.max(self.pairs.pair_count() + groups.len()))?;
+        if self.summary.keeps_nulls() && values.logical_null_count() > 0 {
+            let is_valid = is_not_null(values)?;
+            self.has_null.resize(self.group_count, false);
+            for row in (!is_valid.values()).set_indices() {
+                self.has_null[groups[row] as usize] = true;
+            }
+            let groups = is_valid.values().set_indices().map(|row| groups[row]).collect();
+            return self.add(&filter(values, &is_valid)?, groups, counts);
+        }
         if !groups.is_empty() {
             self.pairs.add(Pairs { groups, keys: self.keys.encode(values)?, counts });
         }
@@ -125,8 +148,13 @@ impl ValueCounts {
     fn emit(&mut self, emit_to: EmitTo) -> Result<Emitted> {
         let empty = self.empty();
         let full = std::mem::replace(self, empty);
-        let Pairs { groups, keys, mut counts } = full.pairs.into_pairs();
-        let values = full.keys.decode(keys, &self.value_type)?;
+        let Pairs { mut groups, keys, mut counts } = full.pairs.into_pairs();
+        let mut values = full.keys.decode(keys, &self.value_type)?;
+        groups.extend((0..).zip(full.has_null).filter_map(|(group, has)| has.then_some(group)));
+        if groups.len() > values.len() {
+            let nulls = new_null_array(&self.value_type, groups.len() - values.len());
+            values = concat(&[&values, &nulls])?;
+        }
         if let Some(count_max) = self.summary.count_max() {
             counts.iter_mut().for_each(|count| *count = count_max.min(*count));
         }
@@ -191,7 +219,11 @@ impl GroupsAccumulator for ValueCounts {
     ) -> Result<()> {
         self.group_count = group_count;
         let rows = selected_rows(&values[0], filter, !self.summary.keeps_nulls());
-        let groups = rows.iter().map(|row| group_indices[*row as usize] as u32).collect();
+        let groups = if rows.len() == group_indices.len() {
+            group_indices.iter().map(|group| *group as u32).collect()
+        } else {
+            rows.iter().map(|row| group_indices[*row as usize] as u32).collect()
+        };
         self.add(&select(&values[0], rows)?, groups, Vec::new())
     }
 
@@ -283,6 +315,6 @@ impl GroupsAccumulator for ValueCounts {
     }
 
     fn size(&self) -> usize {
-        self.pairs.size() + self.keys.size()
+        self.pairs.size() + self.keys.size() + self.has_null.capacity()
     }
 }

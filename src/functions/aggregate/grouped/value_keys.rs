@@ -45,7 +45,7 @@ fn intern(dictionary: &mut Option<Box<dyn GroupValues>>, values: ArrayRef) -> Re
     Ok(codes.into_iter().map(|code| code as u32).collect())
 }
 
-/// Converts the values of one type to keys and back.
+/// Converts the values of one type to keys and back. They must not be NULL.
 pub(super) struct ValueKeys {
     encoding: Encoding,
     /// The type to which values are cast first.
@@ -53,7 +53,7 @@ pub(super) struct ValueKeys {
 }
 
 impl ValueKeys {
-    pub(super) fn new(value_type: &DataType, has_nulls: bool) -> Self {
+    pub(super) fn new(value_type: &DataType) -> Self {
         use DataType::{Boolean, Decimal128, Float32, Int8, Int16, Int32, UInt8, UInt16, Utf8View};
         let (encoding, key_type) = match (value_type, value_type.primitive_width()) {
             _ if value_type.is_string() => (Encoding::Strings(None), &Utf8View),
@@ -62,7 +62,7 @@ impl ValueKeys {
             {
                 (Encoding::Compared { keys: None, values: Vec::new(), len_bytes: 0 }, value_type)
             }
-            _ if has_nulls || *value_type == Float32 => (Encoding::Codes(None), value_type),
+            _ if *value_type == Float32 => (Encoding::Codes(None), value_type),
             (Boolean | Int8 | Int16 | UInt8 | UInt16, _) => (Encoding::Bits(4), &Int32),
             (Decimal128(..), _) => (Encoding::Bits(16), value_type),
             (_, Some(width @ (4 | 8))) if !matches!(value_type, DataType::Interval(_)) => {
