@@ -276,10 +276,12 @@ pub fn to_result(
         },
         DataType::Decimal128(precision, scale) => {
             let Some(array) = narrow::<Decimal128Type>(sums) else { return overflow(result) };
+            // Arrow refuses a precision below the scale of the array, which is 10 by default.
+            let array = array.with_precision_and_scale(*precision, *scale)?;
             if array.validate_decimal_precision(*precision).is_err() {
                 return overflow(result);
             }
-            Ok(Arc::new(array.with_precision_and_scale(*precision, *scale)?))
+            Ok(Arc::new(array))
         }
         other => exec_err!("unexpected result type for sum: {other}"),
     }
@@ -818,5 +820,15 @@ mod tests {
         }
         assert_eq!(totals.take(EmitTo::First(6)).expect("in range").0, expected[..6]);
         assert!(totals.add_slice(&[i128::MAX / 2; 3], &[0; 3], None).is_err());
+    }
+
+    #[test]
+    fn narrow_decimals_overflow_only_beyond_their_precision() -> Result<()> {
+        let given = DataType::Decimal128(3, 1);
+        assert!(to_result(&given, [Some(1000)].into_iter()).is_err());
+        let mut mean = crate::aggregate::avg::distinct(&given);
+        mean.update_batch(&[to_result(&given, [Some(999), Some(1), Some(1)].into_iter())?])?;
+        assert_eq!(mean.evaluate()?, ScalarValue::from(50.0));
+        Ok(())
     }
 }
