@@ -1,13 +1,14 @@
 //! Arrow's `take` and `interleave` for rows that are scattered over more memory than the
 //! processor's cache holds. Each value is prefetched some rows ahead, which halves the time.
+//! The items of short lists are taken together, where Arrow would copy each list with a call.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayData, ArrayRef, AsArray, RecordBatch, RecordBatchOptions, UInt32Array,
+    Array, ArrayData, ArrayRef, AsArray, ListArray, RecordBatch, RecordBatchOptions, UInt32Array,
     downcast_primitive_array, make_array,
 };
-use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
+use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer, OffsetBuffer};
 use datafusion::arrow::compute;
 use datafusion::arrow::datatypes::{ArrowNativeType, DataType, StringViewType};
 use datafusion::arrow::error::ArrowError;
@@ -17,6 +18,8 @@ use crate::string_view::{BUFFER_INDEX_SHIFT, INLINE_LEN_MAX, array_from_valid_vi
 
 /// An array of fewer values is likely to be in the processor's cache.
 const VALUES_MIN: usize = 1 << 17;
+/// Longer lists, on average, are left to Arrow.
+const ITEMS_PER_LIST_MAX: usize = 16;
 
 /// The index of an array, and that of a row in it.
 pub type Location = (usize, usize);
@@ -54,7 +57,36 @@ pub fn take(array: &dyn Array, rows: &UInt32Array) -> Result<ArrayRef, ArrowErro
     {
         return taken;
     }
+    if let Some(lists) = array.as_list_opt()
+        && rows.null_count() == 0
+        && let Some(taken) = take_short_lists(lists, rows.values())
+    {
+        return taken;
+    }
     compute::take(array, rows, None)
+}
+
+/// `None` if the lists are long.
+fn take_short_lists(lists: &ListArray, rows: &[u32]) -> Option<Result<ArrayRef, ArrowError>> {
+    let DataType::List(item) = lists.data_type() else { return None };
+    let starts = lists.value_offsets();
+    let items_of = |row: &u32| starts[*row as usize] as u32..starts[*row as usize + 1] as u32;
+    let count: usize = rows.iter().map(|row| items_of(row).len()).sum();
+    if count > ITEMS_PER_LIST_MAX * rows.len() || i32::try_from(count).is_err() {
+        return None;
+    }
+    let mut items = Vec::with_capacity(count);
+    let mut offsets = Vec::with_capacity(rows.len() + 1);
+    offsets.push(0);
+    for row in rows {
+        items.extend(items_of(row));
+        offsets.push(items.len() as i32);
+    }
+    let nulls = gather_nulls(&[lists], rows, |row| (0, row as usize));
+    let offsets = OffsetBuffer::new(offsets.into());
+    Some(take(lists.values(), &items.into()).and_then(|values| {
+        Ok(Arc::new(ListArray::try_new(Arc::clone(item), offsets, values, nulls)?) as ArrayRef)
+    }))
 }
 
 /// Arrow's `interleave`.
@@ -174,7 +206,7 @@ fn gather_strings<R: Copy>(
 #[cfg(test)]
 mod tests {
     use datafusion::arrow::array::{Int64Array, StringViewBuilder};
-    use datafusion::arrow::datatypes::TimeUnit;
+    use datafusion::arrow::datatypes::{Int64Type, TimeUnit};
 
     use super::*;
     use crate::hash_index::{HASH_START, mix};
@@ -210,6 +242,24 @@ mod tests {
                 let found = gather_array(&arrays, &rows, |it| it).expect("a supported type")?;
                 found.to_data().validate_full()?;
                 assert_eq!(&found, &compute::interleave(&arrays, &rows)?, "{data_type}, {seed}");
+            }
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn lists_are_those_of_arrow() -> Result<(), ArrowError> {
+        for (len_max, has_nulls) in [(1, false), (4, false), (4, true), (90, false)] {
+            let list = |row: i64| {
+                let items =
+                    (0..row * 7 % len_max).map(move |item| (item != 2).then_some(row + item));
+                (!has_nulls || row % 5 > 0).then_some(items)
+            };
+            let lists = ListArray::from_iter_primitive::<Int64Type, _, _>((0..40).map(list));
+            let lists = lists.slice(3, 30);
+            for rows in [vec![], vec![29, 0, 7, 7, 8, 2]] {
+                let rows = UInt32Array::from(rows);
+                assert_eq!(&take(&lists, &rows)?, &compute::take(&lists, &rows, None)?);
             }
         }
         Ok(())

@@ -12,7 +12,7 @@ use datafusion::arrow::compute::take;
 use datafusion::common::{Result, exec_err};
 use datafusion::physical_plan::repartition::REPARTITION_RANDOM_STATE;
 
-use crate::cpu::{prefetch, prefetch_ahead};
+use crate::cpu::prefetch_ahead;
 use crate::hash_index::{
     Entries, HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
 };
@@ -513,7 +513,6 @@ impl StringInterner {
         self.slots.candidates(&hashes[..views.len()], numbers);
         let (numbers, known) = (&mut numbers[..views.len()], self.strings.views());
         let index_of = |candidate: u32| (candidate as usize).saturating_sub(1);
-        numbers.iter().for_each(|candidate| prefetch(known, index_of(*candidate)));
         // A candidate becomes its number if it is the string, and UNKNOWN if not.
         for (row, view) in views.iter().enumerate() {
             prefetch_ahead(known, numbers, row, index_of);

@@ -133,13 +133,11 @@ fn charge<T>(account: Option<Arc<Account>>, work: impl FnOnce() -> T) -> T {
 }
 
 /// Charges the allocations of a task to an account.
-pub(crate) fn charge_task<T: 'static>(
+pub(crate) fn charge_task<T>(
     account: Option<Arc<Account>>,
     mut task: BoxFuture<'static, T>,
-) -> BoxFuture<'static, T> {
-    Box::pin(std::future::poll_fn(move |context| {
-        charge(account.clone(), || task.as_mut().poll(context))
-    }))
+) -> impl Future<Output = T> + Unpin {
+    std::future::poll_fn(move |context| charge(account.clone(), || task.as_mut().poll(context)))
 }
 
 /// Runs blocking work as a part of the current statement.
@@ -164,7 +162,7 @@ type Block = Box<dyn FnOnce() -> Erased + Send>;
 
 impl JoinSetTracer for InheritAccount {
     fn trace_future(&self, task: BoxFuture<'static, Erased>) -> BoxFuture<'static, Erased> {
-        make_stealable(charge_task(current(), task))
+        Box::pin(make_stealable(charge_task(current(), task)))
     }
 
     fn trace_block(&self, work: Block) -> Block {

@@ -9,7 +9,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::task::{Context, Wake, Waker};
 
-use futures::future::BoxFuture;
+use futures::FutureExt;
 
 thread_local! {
     /// Whether this thread is inside one of these tasks. Between tasks, it can run the next itself.
@@ -34,7 +34,7 @@ impl Wake for StealableWaker {
 
 /// The same task, which any idle thread can run when another such task has woken it. It must be
 /// spawned, so that its waker stays the same.
-pub(super) fn make_stealable<T: 'static>(mut task: BoxFuture<'static, T>) -> BoxFuture<'static, T> {
+pub(super) fn make_stealable<F: Future + Unpin>(mut task: F) -> impl Future<Output = F::Output> {
     struct Restore(bool);
 
     impl Drop for Restore {
@@ -44,11 +44,11 @@ pub(super) fn make_stealable<T: 'static>(mut task: BoxFuture<'static, T>) -> Box
     }
 
     let mut waker: Option<Waker> = None;
-    Box::pin(std::future::poll_fn(move |context| {
+    std::future::poll_fn(move |context| {
         let wrap = || Arc::new(StealableWaker(context.waker().clone())).into();
         let _restore = Restore(IS_POLLING.replace(true));
-        task.as_mut().poll(&mut Context::from_waker(waker.get_or_insert_with(wrap)))
-    }))
+        task.poll_unpin(&mut Context::from_waker(waker.get_or_insert_with(wrap)))
+    })
 }
 
 #[cfg(test)]
@@ -56,7 +56,6 @@ mod tests {
     use std::sync::mpsc;
     use std::time::Duration;
 
-    use futures::FutureExt;
     use tokio::runtime::Builder;
     use tokio::sync::oneshot;
 

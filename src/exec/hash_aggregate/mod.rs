@@ -38,7 +38,6 @@ mod pre_aggregation;
 mod rows;
 mod scatter;
 mod shared_tables;
-mod short_lists;
 mod single_phase;
 mod spec;
 mod spill;

@@ -7,7 +7,7 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, UInt32Array};
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, internal_err};
-use swath_common::cpu::{prefetch, prefetch_ahead, with_best_instructions};
+use swath_common::cpu::{prefetch_ahead, with_best_instructions};
 use swath_common::hash_index::{
     Entries, HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
 };
@@ -229,7 +229,6 @@ impl<const N: usize> PackedTable<N> {
             for (group, candidate) in groups.iter_mut().zip(&candidates) {
                 // A row without a candidate is compared with group 0, to avoid a branch.
                 *group = (*candidate as usize).saturating_sub(1);
-                prefetch(stored, *group);
             }
             let differs = groups.iter().zip(keys).enumerate().map(|(row, (group, key))| {
                 prefetch_ahead(stored, groups, row, |group| group);

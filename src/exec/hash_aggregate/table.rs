@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch, UInt32Array};
 use datafusion::arrow::buffer::BooleanBuffer;
-use datafusion::arrow::compute::{cast, take};
+use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{
     DataType, Float64Type, Int8Type, Int16Type, Int32Type, Int64Type, SchemaRef, UInt8Type,
     UInt16Type, UInt32Type,
@@ -16,12 +16,12 @@ use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::logical_expr::{ColumnarValue, EmitTo, GroupsAccumulator};
 use futures::StreamExt;
 use futures::stream::BoxStream;
+use swath_common::gather::take;
 use swath_common::hash_index::UNKNOWN;
 use swath_functions::aggregate::grouped;
 
 use super::filters::true_rows;
 use super::rows::Rows;
-use super::short_lists::take_groups;
 use super::spec::GroupingSpec;
 use super::table_keys::{FinishedKeys, TableKeys};
 
@@ -86,7 +86,7 @@ fn argument_columns(
 ) -> Result<Vec<ArrayRef>> {
     let columns = arguments.iter().zip(widen_to).map(|(argument, widen_to)| {
         let column = match (argument, gathered) {
-            (ColumnarValue::Array(column), Some(rows)) => take(column, rows, None)?,
+            (ColumnarValue::Array(column), Some(rows)) => take(column, rows)?,
             _ => argument.to_array(len)?,
         };
         match widen_to {
@@ -137,7 +137,7 @@ impl FinishedGroups {
     pub(super) fn gather(&self, groups: &UInt32Array) -> Result<Vec<ArrayRef>> {
         let mut gathered = self.keys.gather(groups)?;
         for column in &self.columns {
-            gathered.push(take_groups(column, groups)?);
+            gathered.push(take(column, groups)?);
         }
         Ok(gathered)
     }

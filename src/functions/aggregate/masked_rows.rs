@@ -1,20 +1,17 @@
 //! The row loop of grouped accumulators, which reads the mask of NULLs and filters word by word.
 
 use datafusion::arrow::buffer::BooleanBuffer;
-use swath_common::cpu::{prefetch, with_best_instructions};
+use swath_common::cpu::{prefetch_ahead, with_best_instructions};
 
 const WORD_BITS: usize = 64;
 /// Larger states leave the CPU cache from one batch to the next.
 const CACHED_BYTES_MAX: usize = 128 << 10;
-const PREFETCH_ROWS: usize = 24;
 
 /// Starts to load the state that a somewhat later row will update, if there are many states.
 #[inline(always)]
 pub(super) fn prefetch_state<S>(states: &[S], groups: &[usize], row: usize) {
-    if size_of_val(states) > CACHED_BYTES_MAX
-        && let Some(group) = groups.get(row.wrapping_add(PREFETCH_ROWS))
-    {
-        prefetch(states, *group);
+    if size_of_val(states) > CACHED_BYTES_MAX {
+        prefetch_ahead(states, groups, row, |group| group);
     }
 }
 
