@@ -12,7 +12,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT any_value(x) FROM (VALUES (NULL), (2)) t(x)")
         .aliases(&["arbitrary"])
         .properties(&[OrderSensitive, KeepsCanonicalNan]),
-    function("approx_distinct(x)", "Estimates the number of distinct values with HyperLogLog.",
+    function("approx_distinct(x)",
+        "Estimates the number of distinct values with HyperLogLog; over a window with ORDER BY or \
+         a frame, the count is exact.",
         "SELECT approx_distinct(x) FROM range(1, 5) t(x)")
         .aliases(&["approx_count_distinct"])
         .properties(&[OrderInsensitive]),

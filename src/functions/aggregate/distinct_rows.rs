@@ -27,13 +27,12 @@ use datafusion::prelude::SessionContext;
 use crate::window::sliding_aggregate::{AccumulatorFactory, by_rows};
 
 /// The built-in aggregates that need it.
-const WRAPPED: [&str; 6] = [
+const WRAPPED: [&str; 5] = [
     "approx_median",
     "approx_percentile_cont",
     "approx_percentile_cont_with_weight",
     "bit_xor",
     "distribution",
-    "regr_count",
 ];
 
 pub(crate) fn register(context: &mut SessionContext) {

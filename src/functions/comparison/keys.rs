@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, ListArray};
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Float64Type, UInt64Type};
 use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::arrow::util::display::array_value_to_string;
 use datafusion::common::{Result, exec_err, internal_err};
@@ -35,6 +35,8 @@ pub enum KeyFunction {
     Decode,
     /// A list of map keys, unchanged. It is an error if two of them are equal.
     Unique,
+    /// The bits of a float as a DOUBLE, for a function that accepts only integers.
+    Bits,
 }
 
 impl KeyFunction {
@@ -46,6 +48,7 @@ impl KeyFunction {
             KeyFunction::Encode => "swath_encode_with_key",
             KeyFunction::Decode => "swath_decode_with_key",
             KeyFunction::Unique => "swath_unique_keys",
+            KeyFunction::Bits => "swath_float_bits",
         }
     }
 
@@ -61,8 +64,8 @@ impl KeyFunction {
 }
 
 pub(super) fn by_name(name: &str) -> Option<ScalarUDF> {
-    use KeyFunction::{Decode, Elements, Encode, Equality, Sort, Unique};
-    [Equality, Sort, Elements, Encode, Decode, Unique]
+    use KeyFunction::{Bits, Decode, Elements, Encode, Equality, Sort, Unique};
+    [Equality, Sort, Elements, Encode, Decode, Unique, Bits]
         .into_iter()
         .find(|kind| kind.name() == name)
         .map(KeyFunction::function)
@@ -89,6 +92,7 @@ impl ScalarUDFImpl for KeyUdf {
             (KeyFunction::Sort, [value]) => sort_key_type(value),
             (KeyFunction::Elements, [_]) => list_of(DataType::Binary),
             (KeyFunction::Encode, [_]) => DataType::Binary,
+            (KeyFunction::Bits, [_]) => DataType::UInt64,
             (KeyFunction::Decode, [_, value]) | (KeyFunction::Unique, [value]) => value.clone(),
             _ => return internal_err!("{} got the wrong number of arguments", self.name()),
         })
@@ -108,6 +112,10 @@ impl ScalarUDFImpl for KeyUdf {
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let values = args.args[0].to_array(1)?;
         Ok(ColumnarValue::Array(match self.kind {
+            KeyFunction::Bits => {
+                let doubles = cast(&values, &DataType::Float64)?;
+                Arc::new(doubles.as_primitive::<Float64Type>().unary::<_, UInt64Type>(f64::to_bits))
+            }
             KeyFunction::Equality => equality_key(&values)?,
             KeyFunction::Sort => sort_key(&values)?,
             KeyFunction::Elements => element_keys(&values)?,

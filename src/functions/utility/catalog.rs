@@ -68,6 +68,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     unlisted("swath_element_keys").properties(&[Property::HiddenInExplain]),
     unlisted("swath_encode_with_key").properties(&[Property::HiddenInExplain]),
     unlisted("swath_equality_key").properties(&[Property::HiddenInExplain]),
+    unlisted("swath_float_bits").properties(&[Property::HiddenInExplain]),
     unlisted("swath_sized").properties(&[Property::HiddenInExplain]),
     unlisted("swath_sort_key").properties(&[Property::HiddenInExplain]),
     unlisted("swath_try_uuid").properties(&[ReturnsUuid]),

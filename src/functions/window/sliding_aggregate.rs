@@ -30,7 +30,7 @@ use crate::aggregate::product;
 use crate::bounds::frames::with_frame_checks;
 
 /// Aggregates whose states are a few numbers.
-const MERGED_FROM_STATES: [&str; 22] = [
+const MERGED_FROM_STATES: [&str; 21] = [
     "bit_xor",
     "corr",
     "covar_pop",
@@ -39,7 +39,6 @@ const MERGED_FROM_STATES: [&str; 22] = [
     "kurtosis_pop",
     "regr_avgx",
     "regr_avgy",
-    "regr_count",
     "regr_intercept",
     "regr_r2",
     "regr_slope",
@@ -56,8 +55,7 @@ const MERGED_FROM_STATES: [&str; 22] = [
 ];
 
 /// Aggregates that need the rows of the frame.
-const RECOMPUTED_FROM_ROWS: [&str; 12] = [
-    "approx_distinct",
+const RECOMPUTED_FROM_ROWS: [&str; 11] = [
     "approx_median",
     "approx_percentile_cont",
     "bit_and",

@@ -3,12 +3,12 @@
 
 use datafusion::sql::sqlparser::ast::BinaryOperator::{Divide, Multiply, StringConcat};
 use datafusion::sql::sqlparser::ast::{
-    Expr, FunctionArgumentClause, FunctionArguments, OrderByExpr,
+    DataType, DuplicateTreatment, Expr, FunctionArgumentClause, FunctionArguments, OrderByExpr,
 };
 
 use super::parts::{
-    are_known, binary, boolean, call, double, field, is_known, number, record, text, transform,
-    varchar,
+    are_known, binary, boolean, call, cast, double, field, is_known, number, record, text,
+    transform, varchar,
 };
 use crate::ast::build;
 
@@ -65,6 +65,7 @@ pub(super) fn define(name: &str, args: &[&Expr]) -> Option<Expr> {
             let is_from_above = boolean(name == QUANTILE_FROM_ABOVE);
             call("swath_quantile_disc", [&known_values(x), fraction, &is_from_above])
         }
+        ("regr_count", [y, x]) => count_pairs(&double(y), y, x),
         // The third argument is the size of the sample, but the result is exact.
         ("reservoir_quantile", [x, fraction, _]) => call("reservoir_quantile", [x, fraction]),
         ("reservoir_quantile", [x, fraction]) => {
@@ -114,6 +115,9 @@ pub(super) fn define_distinct(name: &str, args: &[&Expr]) -> Option<Expr> {
             let found = transform(&call("array_agg", [x]), |value| find_bin(name, value, bins));
             call("swath_all_bins", [&call("list_histogram", [&found]), bins])
         }
+        ("regr_count", [y, x]) => {
+            count_pairs(&record([("y", &double(y)), ("x", &double(x))]), y, x)
+        }
         ("weighted_avg", [x, weight]) => {
             let rows = call("array_agg", [&record([("x", x), ("w", weight)])]);
             let products =
@@ -141,6 +145,23 @@ pub(super) fn define_distinct(name: &str, args: &[&Expr]) -> Option<Expr> {
         }
         _ => return None,
     })
+}
+
+/// The definition for a call whose window has an order or a frame. An estimate would read all
+/// registers of its sketch for each row, and take far longer than the exact count.
+pub(super) fn define_over_frames(name: &str, args: &[&Expr]) -> Option<Expr> {
+    let ("approx_distinct" | "approx_count_distinct", [x]) = (name, args) else { return None };
+    let mut count = build::function("count", [(*x).clone()]);
+    if let FunctionArguments::List(list) = &mut count.args {
+        list.duplicate_treatment = Some(DuplicateTreatment::Distinct);
+    }
+    Some(cast(&Expr::Function(count), DataType::UBigInt))
+}
+
+/// Counts a value in the rows in which two numbers are known.
+fn count_pairs(counted: &Expr, y: &Expr, x: &Expr) -> Expr {
+    let count = filtered(call("count", [counted]), are_known(&double(y), &double(x)));
+    cast(&count, DataType::UBigInt)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -15,7 +15,7 @@ mod scalar;
 mod text;
 
 use datafusion::sql::sqlparser::ast::{
-    DuplicateTreatment, Expr, Function, FunctionArguments, Ident, ObjectNamePart,
+    DuplicateTreatment, Expr, Function, FunctionArguments, Ident, ObjectNamePart, WindowType,
 };
 use swath_common::error::{Error, ErrorCode, Result};
 
@@ -45,7 +45,10 @@ pub(crate) fn expand_call(
     if is_plain && let Some(args) = positional_args(call) {
         let is_distinct = list.duplicate_treatment == Some(DuplicateTreatment::Distinct);
         let distinct_form = is_distinct.then(|| aggregate::define_distinct(&name, &args)).flatten();
-        if let Some(mut definition) = distinct_form.or(define(&name, &args)?) {
+        let has_frames = matches!(&call.over, Some(WindowType::WindowSpec(window))
+            if !window.order_by.is_empty() || window.window_frame.is_some());
+        let framed_form = has_frames.then(|| aggregate::define_over_frames(&name, &args)).flatten();
+        if let Some(mut definition) = distinct_form.or(framed_form).or(define(&name, &args)?) {
             let takes_clauses =
                 |inner: &Function| list_called(inner).iter().any(|it| is_aggregate(it));
             push_down_clauses(&mut definition, call, &args, &takes_clauses)?;

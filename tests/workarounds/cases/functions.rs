@@ -142,10 +142,10 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "ignored_distinct",
         files: &["src/functions/aggregate/distinct_rows.rs"],
-        defect: "`regr_count`, `bit_xor` and `approx_percentile_cont` ignore DISTINCT.",
-        sql: "SELECT regr_count(DISTINCT y, x) FROM (VALUES (1, 2), (1, 2)) t(y, x)",
-        plain: Gives(Rows("2")),
-        right: Rows("1"),
+        defect: "`bit_xor` and `approx_percentile_cont` ignore DISTINCT.",
+        sql: "SELECT approx_percentile_cont(DISTINCT x, 0.5) = 1 FROM (VALUES (1), (1), (1), (1), (5), (9)) t(x)",
+        plain: Gives(Rows("true")),
+        right: Rows("false"),
         ..DEFAULT
     },
     Workaround {

@@ -6,6 +6,7 @@
 
 mod arrays;
 mod dense_pairs;
+mod digests;
 pub mod distinct;
 pub mod list_head;
 pub mod merged_counts;
@@ -53,6 +54,11 @@ pub(crate) fn register(context: &mut SessionContext) {
         if let Ok(inner) = context.udaf(name) {
             let function = Vectorized { inner: inner.as_ref().clone(), kind };
             SessionContext::register_udaf(context, AggregateUDF::new_from_impl(function));
+        }
+    }
+    for name in digests::NAMES {
+        if let Ok(inner) = context.udaf(name) {
+            SessionContext::register_udaf(context, digests::with_digests(inner.as_ref().clone()));
         }
     }
     SessionContext::register_udaf(context, list_head::function().as_ref().clone());

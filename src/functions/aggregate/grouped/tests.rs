@@ -99,12 +99,11 @@ fn the_calls_without_a_grouped_accumulator_are_listed() {
     assert_eq!(list_row_wise(true), ROW_WISE_WITH_DISTINCT.trim());
 }
 
-/// In SQL, `any_value` is a macro over `first_value`, and only windows call `swath_frame_quantile`.
+/// In SQL, `any_value` and `regr_count` are composed of other aggregates, and only windows call
+/// `swath_frame_quantile`.
 const ROW_WISE: &str = "
 any_value: BOOLEAN BIGINT DOUBLE DECIMAL TIMESTAMP VARCHAR
 approx_distinct: BOOLEAN
-approx_median: DOUBLE
-approx_percentile_cont: DOUBLE
 distribution: DOUBLE
 regr_count: DOUBLE
 swath_frame_quantile: BOOLEAN BIGINT DOUBLE DECIMAL TIMESTAMP VARCHAR

@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayData, ArrayRef, AsArray, UInt32Array, make_array, new_empty_array,
+    Array, ArrayData, ArrayRef, AsArray, Decimal128Array, UInt32Array, make_array, new_empty_array,
 };
 use datafusion::arrow::buffer::{Buffer, ScalarBuffer};
 use datafusion::arrow::compute::{cast, concat, take};
-use datafusion::arrow::datatypes::{DataType, Field, Schema};
-use datafusion::common::Result;
+use datafusion::arrow::datatypes::{
+    DECIMAL64_MAX_PRECISION, DataType, Decimal128Type, Field, Schema,
+};
+use datafusion::common::{Result, exec_err};
 use datafusion::logical_expr::EmitTo;
 use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
 use datafusion::physical_plan::aggregates::order::GroupOrdering;
@@ -22,6 +24,8 @@ use super::has_equal_bytes;
 enum Encoding {
     /// The value itself, of this many bytes.
     Bits(usize),
+    /// A decimal of up to 18 digits as an `i64`.
+    ShortDecimals,
     /// The dictionary code of a string.
     Strings(Option<Box<StringInterner>>),
     /// The dictionary code of a value that equals only values with the same bytes.
@@ -64,6 +68,7 @@ impl ValueKeys {
             }
             _ if *value_type == Float32 => (Encoding::Codes(None), value_type),
             (Boolean | Int8 | Int16 | UInt8 | UInt16, _) => (Encoding::Bits(4), &Int32),
+            (Decimal128(..=DECIMAL64_MAX_PRECISION, _), _) => (Encoding::ShortDecimals, value_type),
             (Decimal128(..), _) => (Encoding::Bits(16), value_type),
             (_, Some(width @ (4 | 8))) if !matches!(value_type, DataType::Interval(_)) => {
                 (Encoding::Bits(width), value_type)
@@ -76,6 +81,7 @@ impl ValueKeys {
     pub(super) fn key_bytes(&self) -> usize {
         match self.encoding {
             Encoding::Bits(width) => width,
+            Encoding::ShortDecimals => size_of::<i64>(),
             _ => size_of::<u32>(),
         }
     }
@@ -89,6 +95,13 @@ impl ValueKeys {
             Encoding::Bits(width) => {
                 let data = values.to_data();
                 data.buffers()[0].slice_with_length(data.offset() * *width, data.len() * *width)
+            }
+            Encoding::ShortDecimals => {
+                let decimals = values.as_primitive::<Decimal128Type>().values();
+                if decimals.iter().any(|decimal| i64::try_from(*decimal).is_err()) {
+                    return exec_err!("a decimal has more digits than its type allows");
+                }
+                Buffer::from_vec(Vec::from_iter(decimals.iter().map(|decimal| *decimal as i64)))
             }
             Encoding::Strings(strings) => {
                 let codes = strings.get_or_insert_default().intern(values.as_string_view())?;
@@ -118,13 +131,13 @@ impl ValueKeys {
 
     /// Whether keys are positions in a dictionary, and not the values themselves.
     pub(super) fn has_dictionary(&self) -> bool {
-        !matches!(self.encoding, Encoding::Bits(_))
+        !matches!(self.encoding, Encoding::Bits(_) | Encoding::ShortDecimals)
     }
 
     /// The value of each key, if it [has a dictionary](Self::has_dictionary).
     pub(super) fn into_dictionary(self) -> Result<Option<ArrayRef>> {
         Ok(Some(match self.encoding {
-            Encoding::Bits(_) => return Ok(None),
+            Encoding::Bits(_) | Encoding::ShortDecimals => return Ok(None),
             Encoding::Strings(Some(mut strings)) => {
                 strings.finish();
                 Arc::clone(strings.finished())
@@ -138,7 +151,14 @@ impl ValueKeys {
     }
 
     pub(super) fn decode(self, keys: Buffer, value_type: &DataType) -> Result<ArrayRef> {
-        let (len, key_type) = (keys.len() / self.key_bytes(), self.key_type.clone());
+        let len = keys.len() / self.key_bytes();
+        let key_type = self.key_type.clone();
+        if matches!(self.encoding, Encoding::ShortDecimals) {
+            let decimals = keys.typed_data::<i64>().iter().map(|key| i128::from(*key));
+            return Ok(Arc::new(
+                Decimal128Array::from_iter_values(decimals).with_data_type(key_type),
+            ));
+        }
         let values = match self.into_dictionary()? {
             Some(dictionary) => {
                 take(&dictionary, &UInt32Array::new(ScalarBuffer::new(keys, 0, len), None), None)?

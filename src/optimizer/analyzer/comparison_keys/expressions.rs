@@ -194,9 +194,13 @@ fn rewrite_arguments(name: &str, is_distinct: bool, args: &mut [Expr], schema: &
     match (name, args) {
         ("approx_distinct", [value]) => {
             let is_changed = use_key(value, Comparison::Equality, schema);
-            // It accepts no floats, but each float has its own string.
-            if is_changed && value.get_type(schema).is_ok_and(|data_type| has_nan(&data_type)) {
-                *value = cast(std::mem::take(value), DataType::Utf8);
+            // It accepts no floats, but each float has its own bits and its own string.
+            if is_changed && let Ok(data_type) = value.get_type(schema) {
+                if data_type.is_floating() {
+                    *value = KeyFunction::Bits.call(vec![std::mem::take(value)]);
+                } else if has_nan(&data_type) {
+                    *value = cast(std::mem::take(value), DataType::Utf8);
+                }
             }
             is_changed
         }
