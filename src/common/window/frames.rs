@@ -56,7 +56,24 @@ pub struct Partition<'a> {
     pub peers: &'a [u32],
 }
 
-impl Partition<'_> {
+impl<'a> Partition<'a> {
+    /// The partitions that start at `starts`, which ends with the number of rows. So does `peers`,
+    /// which has the first position of each peer group.
+    #[inline]
+    pub fn list(starts: &'a [u32], peers: &'a [u32]) -> impl Iterator<Item = Partition<'a>> {
+        let mut first = 0;
+        starts.windows(2).map(move |pair| {
+            // The last partition, which may be large, needs no search.
+            let mut last = if peers.last() == Some(&pair[1]) { peers.len() - 1 } else { first };
+            while peers[last] < pair[1] {
+                last += 1;
+            }
+            let own_peers = &peers[first..=last];
+            first = last;
+            Partition { start: pair[0], end: pair[1], peers: own_peers }
+        })
+    }
+
     #[inline]
     pub fn peer_groups(&self) -> impl Iterator<Item = Range<u32>> {
         self.peers.windows(2).map(|pair| pair[0]..pair[1])

@@ -293,7 +293,7 @@ fn is_fallback(plan: &Plan) -> bool {
         || plan
             .downcast_ref::<LoopJoinExec>()
             .is_some_and(|join| join.original().is::<NestedLoopJoinExec>())
-        || plan.downcast_ref::<HashWindowExec>().is_some_and(HashWindowExec::is_streaming)
+        || plan.downcast_ref::<HashWindowExec>().is_some_and(HashWindowExec::is_fallback)
         || plan
             .downcast_ref::<AggregateExec>()
             .is_some_and(|aggregate| !aggregate.group_expr().is_empty())

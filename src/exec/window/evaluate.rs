@@ -18,9 +18,11 @@ use swath_common::parallel::split_rows;
 use swath_common::string_view;
 use swath_functions::bounds::Bounds;
 use swath_functions::bounds::frames::{evaluate_partition, evaluate_within};
+use swath_functions::window::general::GeneralWindow;
 
 use super::aggregate::Aggregate;
-use super::function::Function;
+use super::collected::{Collection, list_distances};
+use super::function::{Function, find_call};
 use super::input::{Input, concat, gather};
 use super::output::{Output, Permutation, ResultColumn};
 use super::sort::{Chunk, KeyPart, group_by_id, group_by_range};
@@ -94,11 +96,18 @@ pub(super) async fn evaluate(
 
     let Partitions { ids, aggregates, .. } = partitions;
     let mut columns = Vec::new();
-    for ((parts, source), aggregate) in results.into_iter().zip(sources).zip(aggregates) {
-        columns.push(match (aggregate, source) {
-            (Some(values), _) => ResultColumn::ByPartition(values),
-            (None, Some(source)) => ResultColumn::Picked { rows: concat(&parts)?, source },
-            (None, None) => ResultColumn::ByPosition(concat(&parts)?),
+    let outcomes = results.into_iter().zip(sources).zip(aggregates);
+    for (function, ((parts, source), aggregate)) in window.functions.iter().zip(outcomes) {
+        columns.push(match (function, aggregate, source) {
+            (_, Some(values), _) => ResultColumn::ByPartition(values),
+            (Function::Collected { collect, .. }, _, Some(source)) => {
+                let values = concat_as_views(&source, window.thread_count())?;
+                let rows = sorted_rows.iter().flat_map(|rows| rows.values()).copied().collect();
+                let collection = Collection::new(collect, &concat(&parts)?, values, rows, input)?;
+                ResultColumn::Collected(collection)
+            }
+            (_, None, Some(source)) => ResultColumn::Picked { rows: concat(&parts)?, source },
+            (_, None, None) => ResultColumn::ByPosition(concat(&parts)?),
         });
     }
     let permutation = match is_presorted {
@@ -296,6 +305,7 @@ async fn prepare(
             }
             (Some(Arc::new(StructArray::try_from(columns)?) as ArrayRef), None)
         }
+        Function::Collected { value, .. } => (None, Some(input.evaluate(value).await?)),
         Function::Ranking(_) | Function::WholePartition(_) | Function::Other(_) => (None, None),
     })
 }
@@ -371,6 +381,9 @@ fn evaluate_chunk(
                 let field = window.exprs[results.len()].field()?;
                 Some(string_view::compact(&cast(&values, field.data_type())?, 2.0))
             }
+            Function::Collected { frame, .. } => {
+                Some(list_distances(&frame.evaluate(chunk, sort_key.as_ref())?))
+            }
             Function::Other(expr) => match &batch {
                 Some(batch) => Some(evaluate_partitions(expr.as_ref(), batch, chunk)?),
                 None => return internal_err!("a window evaluator requires the sorted rows"),
@@ -391,6 +404,11 @@ fn evaluate_partitions(
     batch: &RecordBatch,
     chunk: &Chunk,
 ) -> Result<ArrayRef> {
+    if let Some(call) = find_call(expr)
+        && let Some(general) = GeneralWindow::downcast(call.fun())
+    {
+        return general.evaluate_partitions(call.args(), batch, chunk.partition_starts());
+    }
     let parts = chunk.partitions().map(|partition| {
         let (start, end) = (partition.start as usize, partition.end as usize);
         evaluate_partition(expr, &batch.slice(start, end - start))

@@ -17,6 +17,7 @@ use swath_functions::window::general::GeneralWindow;
 use swath_functions::window::navigation::{Navigation, Options};
 
 use super::aggregate::Aggregate;
+use super::collected::Collect;
 use super::frame::{Bound, Frame};
 use super::kernels::Ranking;
 use super::sort;
@@ -43,9 +44,14 @@ pub(super) enum Function {
         args: Vec<Arc<dyn PhysicalExpr>>,
         frame: Frame,
     },
+    Collected {
+        collect: Collect,
+        value: Arc<dyn PhysicalExpr>,
+        frame: Frame,
+    },
     /// An aggregate that needs neither order nor frames.
     WholePartition(Box<AggregateFunctionExpr>),
-    /// Evaluated by DataFusion, one partition at a time.
+    /// A general call, or one that DataFusion evaluates one partition at a time.
     Other(Arc<dyn WindowExpr>),
 }
 
@@ -75,7 +81,7 @@ impl Function {
     /// Its working memory, in columns. Some aggregates also keep, rank or number their values.
     pub(super) fn column_count(&self) -> usize {
         match self {
-            Function::Moving { .. } => 3,
+            Function::Moving { .. } | Function::Collected { .. } => 3,
             Function::WholePartition(call)
                 if has_property(call.fun().name(), Property::Holistic) =>
             {
@@ -89,7 +95,8 @@ impl Function {
         match self {
             Function::NthValue { frame, .. }
             | Function::Aggregate { frame, .. }
-            | Function::Moving { frame, .. } => Some(frame),
+            | Function::Moving { frame, .. }
+            | Function::Collected { frame, .. } => Some(frame),
             Function::Ranking(_) | Function::WholePartition(_) | Function::Other(_) => None,
         }
     }
@@ -101,13 +108,24 @@ pub(super) fn grows_with_frame(expr: &Arc<dyn WindowExpr>) -> bool {
         && expr.field().is_ok_and(|it| it.data_type().is_nested() || it.data_type().is_string())
 }
 
+/// Whether this is `row_number()` without partitions.
+pub(super) fn counts_all_rows(expr: &Arc<dyn WindowExpr>) -> bool {
+    expr.partition_by().is_empty()
+        && find_call(expr.as_ref()).is_some_and(|call| call.fun().name() == "row_number")
+}
+
+/// The call of a window function that is not an aggregate.
+pub(super) fn find_call(expr: &dyn WindowExpr) -> Option<&WindowUDFExpr> {
+    let standard = expr.as_any().downcast_ref::<StandardWindowExpr>()?;
+    standard.get_standard_func_expr().as_any().downcast_ref()
+}
+
 pub(super) fn is_literal(expr: &Arc<dyn PhysicalExpr>) -> bool {
     expr.is::<Literal>()
 }
 
 pub(super) fn window_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function> {
-    let standard = expr.as_any().downcast_ref::<StandardWindowExpr>()?;
-    let call = standard.get_standard_func_expr().as_any().downcast_ref::<WindowUDFExpr>()?;
+    let call = find_call(expr)?;
     if let Some(general) = GeneralWindow::downcast(call.fun()) {
         return calendar_function(general, call.args(), expr, schema);
     }
@@ -210,6 +228,9 @@ fn aggregate_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function
         && let Some(aggregate) = Aggregate::new(name, &value_type, call.field().data_type())
     {
         return Some(Function::Aggregate { aggregate, value: Arc::clone(value), frame });
+    }
+    if let Some(collect) = Collect::new(call, &value_type) {
+        return Some(Function::Collected { collect, value: Arc::clone(&args[0]), frame });
     }
     let aggregate = MovingAggregate::new(name, &args, &value_type, call.is_distinct())?;
     (!is_whole && sort::is_supported(&value_type)).then_some(Function::Moving {

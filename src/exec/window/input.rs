@@ -86,17 +86,23 @@ impl Input {
             let array = expr.evaluate(batch)?.into_array(batch.num_rows())?;
             // The estimate for each row covers only values of a fixed width.
             if !expr.is::<Column>() && !array.data_type().is_primitive() {
-                let len_bytes = self.memory.size() + array.get_array_memory_size();
-                if !self.is_limited {
-                    self.memory.resize(len_bytes);
-                } else if !self.memory.try_resize(len_bytes) {
-                    return resources_err!("the arguments of a window do not fit in memory");
-                }
+                self.reserve(array.get_array_memory_size())?;
             }
             arrays.push(array);
             timer.rest().await;
         }
         Ok(arrays)
+    }
+
+    /// Accounts for values that are computed from the batches.
+    pub(super) fn reserve(&self, added_bytes: usize) -> Result<()> {
+        let len_bytes = self.memory.size() + added_bytes;
+        if !self.is_limited {
+            self.memory.resize(len_bytes);
+        } else if !self.memory.try_resize(len_bytes) {
+            return resources_err!("the arguments of a window do not fit in memory");
+        }
+        Ok(())
     }
 }
 

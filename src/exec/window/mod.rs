@@ -6,7 +6,8 @@
 //!
 //! 1. numbers the partitions by hashing, and computes whole-partition aggregates (`evaluate`);
 //! 2. groups row numbers by partition and sorts each group by normalized keys (`sort`);
-//! 3. computes frames (`frame`) and functions (`kernels`, `aggregate`) for runs of partitions;
+//! 3. computes frames (`frame`) and functions (`kernels`, `aggregate`, `collected`) for runs of
+//!    partitions;
 //! 4. appends the results to the input batches, or sorts the rows if their order is needed
 //!    (`output`).
 //!
@@ -19,6 +20,7 @@
 mod aggregate;
 mod boundaries;
 pub mod calls;
+mod collected;
 mod distribution;
 mod evaluate;
 mod frame;
@@ -58,7 +60,7 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, InputOrderMode,
     PlanProperties, apply_expression_roots,
 };
-use function::{Function, grows_with_frame};
+use function::{Function, counts_all_rows, grows_with_frame};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryFutureExt, TryStreamExt, future};
 use task::Task;
@@ -160,7 +162,7 @@ impl Window {
 
     /// A window that keeps the input of DataFusion's operator, if that operator would hold all rows
     /// of a single partition, or all string views, in memory, or would build results of unchecked
-    /// size. It requires [`OutputOrder::Input`].
+    /// size, or row numbers one by one. It requires [`OutputOrder::Input`].
     pub fn without_kernels(plan: &Arc<dyn ExecutionPlan>) -> Option<Window> {
         let exprs = calls::window_calls(plan.as_ref());
         let is_partitioned = !exprs.first()?.partition_by().is_empty();
@@ -171,8 +173,9 @@ impl Window {
                     matches!(field.data_type(), DataType::Utf8View | DataType::BinaryView)
                 });
                 let is_sorted = window.input_order_mode == InputOrderMode::Sorted;
-                ((has_views || exprs.iter().any(grows_with_frame)) && is_sorted)
-                    .then_some(Strategy::Streaming)?
+                let gains = has_views
+                    || exprs.iter().any(|expr| grows_with_frame(expr) || counts_all_rows(expr));
+                (gains && is_sorted).then_some(Strategy::Streaming)?
             }
             None if is_partitioned => return None,
             None => Strategy::SinglePartition,
@@ -264,9 +267,14 @@ impl HashWindowExec {
         &self.window.exprs
     }
 
-    /// Whether all rows go through DataFusion's incremental evaluators.
+    /// Whether it keeps only the rows that a frame still needs.
     pub(crate) fn is_streaming(&self) -> bool {
         self.window.strategy == Strategy::Streaming
+    }
+
+    /// Whether all rows go through DataFusion's incremental evaluators.
+    pub(crate) fn is_fallback(&self) -> bool {
+        self.is_streaming() && !self.window.exprs.iter().all(counts_all_rows)
     }
 
     fn read_input(&self, partition: usize, context: &Arc<TaskContext>) -> Result<NumberedBatches> {

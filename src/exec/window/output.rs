@@ -12,12 +12,14 @@ use swath_common::parallel::{map_in_parallel, split_rows};
 use swath_common::string_view;
 use swath_functions::bounds::Bounds;
 
+use super::collected::Collection;
 use super::input::{Input, concat, gather};
 
 /// The results of a function. A position is an index into the sorted rows.
 pub(super) enum ResultColumn {
     ByPosition(ArrayRef),
     ByPartition(ArrayRef),
+    Collected(Collection),
     /// For each position, the row of `source` that has the result. `source` has an array for each
     /// input batch, and then one with the default.
     Picked {
@@ -135,6 +137,13 @@ impl Output {
                     bounds.check_take("a window function", values.as_ref(), &ids)?;
                     take_compact(values, &ids)?
                 }
+                ResultColumn::Collected(collection) => match &positions {
+                    Some(positions) => collection.take(positions.values(), bounds)?,
+                    None => {
+                        let positions = start as u32..(start + rows.len()) as u32;
+                        collection.take(&Vec::from_iter(positions), bounds)?
+                    }
+                },
                 ResultColumn::Picked { rows, source } => {
                     let rows = select(rows)?;
                     let locations = self.input.locate(rows.as_primitive::<UInt32Type>().values());

@@ -208,19 +208,13 @@ impl Chunk {
         self.rows.len()
     }
 
+    /// The first position of each partition, then the number of rows.
+    pub(super) fn partition_starts(&self) -> &[u32] {
+        &self.partitions
+    }
+
     pub(super) fn partitions(&self) -> impl Iterator<Item = Partition<'_>> {
-        let mut first = 0;
-        self.partitions.windows(2).map(move |pair| {
-            // The last partition, which may be large, needs no search.
-            let mut last =
-                if pair[1] as usize == self.len() { self.peers.len() - 1 } else { first };
-            while self.peers[last] < pair[1] {
-                last += 1;
-            }
-            let peers = &self.peers[first..=last];
-            first = last;
-            Partition { start: pair[0], end: pair[1], peers }
-        })
+        Partition::list(&self.partitions, &self.peers)
     }
 }
 

@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, new_empty_array};
+use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, UInt64Array, new_empty_array};
 use datafusion::arrow::compute::concat_batches;
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::window_state::PartitionBatchState;
@@ -23,6 +23,7 @@ use swath_functions::bounds::size::{Views, scalar_bytes};
 use super::Batches;
 use super::boundaries::Boundaries;
 use super::distribution::Distribution;
+use super::function::counts_all_rows;
 use super::input::concat;
 use super::task::Task;
 use crate::YieldTimer;
@@ -60,6 +61,7 @@ pub(super) enum Column {
     Constant(ScalarValue),
     Computed(Results),
     Distribution(Distribution),
+    RowNumber { next: u64 },
     Streamed { expr: Arc<dyn WindowExpr>, states: PartitionWindowAggStates, results: Results },
 }
 
@@ -69,13 +71,16 @@ impl Column {
     }
 
     pub(super) fn streamed(expr: &Arc<dyn WindowExpr>) -> Column {
+        if counts_all_rows(expr) {
+            return Column::RowNumber { next: 1 };
+        }
         let states = PartitionWindowAggStates::default();
         Column::Streamed { expr: Arc::clone(expr), states, results: Results::default() }
     }
 
     fn has_results(&self, count: usize) -> bool {
         match self {
-            Column::Constant(_) | Column::Distribution(_) => true,
+            Column::Constant(_) | Column::Distribution(_) | Column::RowNumber { .. } => true,
             Column::Computed(results) | Column::Streamed { results, .. } => results.len >= count,
         }
     }
@@ -85,6 +90,10 @@ impl Column {
         match self {
             Column::Constant(value) => value.to_array_of_size(count),
             Column::Distribution(distribution) => distribution.evaluate(batch),
+            Column::RowNumber { next } => {
+                let first = std::mem::replace(next, *next + count as u64);
+                Ok(Arc::new(UInt64Array::from_iter_values(first..*next)))
+            }
             Column::Computed(results) | Column::Streamed { results, .. } => results.pop(count),
         }
     }

@@ -95,6 +95,32 @@ fn aggregates_follow_each_frame() {
 }
 
 #[test]
+fn lists_and_strings_follow_each_frame() {
+    let input = input();
+    let calls = "array_agg(wide); array_agg(text); array_agg(view); array_agg(decimal)";
+    for frame in ["", "ROWS 2 PRECEDING", "ROWS BETWEEN 1 FOLLOWING AND 2 FOLLOWING"] {
+        for keys in ["PARTITION BY small ORDER BY id", "ORDER BY day, id"] {
+            check(&input, calls, &format!("{keys} {frame}"));
+        }
+    }
+    check(&input, "string_agg(text, ''); string_agg(view, ', ')", "PARTITION BY day ORDER BY id");
+}
+
+#[test]
+fn row_numbers_without_keys_are_counted() {
+    let input = Input::random(1, 150, 9, 1);
+    let replace = |theirs: Plan| {
+        let window = Window::without_kernels(&theirs).expect("a supported window");
+        let input = Arc::clone(theirs.children()[0]);
+        Arc::new(HashWindowExec::new(window, input, OutputOrder::Input)) as Plan
+    };
+    for calls in ["row_number()", "lead(small, 20); row_number()"] {
+        let theirs = || window_operator(&input, calls, "ROWS UNBOUNDED PRECEDING");
+        compare_with_datafusion(theirs, replace, &configs(), Compare::RowsInOrder);
+    }
+}
+
+#[test]
 fn an_input_may_be_empty() {
     check(&Input::random(0, 0, 1, 1), RANKS, "PARTITION BY small ORDER BY day");
 }

@@ -105,7 +105,8 @@ impl Aggregator {
             }
             ("median", [values], _) => {
                 let is_selected = |row| selection.contains(row) && values.is_valid(row);
-                let by_value = Selection::try_new(values.len(), is_selected, args, &[])?;
+                let starts = selection.partition_starts();
+                let by_value = Selection::try_new(starts, is_selected, args, &[])?;
                 self.map_frames(&by_value, frames, |frame| {
                     let len = frames::len(frame);
                     let middle = len.saturating_sub(1) / 2..=len / 2;

@@ -48,21 +48,9 @@ pub(super) fn evaluate(
         }
     };
     let numbers = Numbers::try_new(values)?;
-    let rows = || order.sorted().iter().copied().filter(|row| keys.is_finite(*row));
-    let known: Vec<usize> = rows().filter(|row| values.is_valid(*row)).collect();
     let mut gaps = vec![None; values.len()];
-    let mut passed_count = 0_usize;
-    for row in rows().filter(|_| !known.is_empty()) {
-        if values.is_valid(row) {
-            passed_count += 1;
-            continue;
-        }
-        let next = passed_count.max(1).min(known.len() - 1);
-        let (from, to) = (known[next.saturating_sub(1)], known[next]);
-        gaps[row] = Some(match keys.distance(from, to) {
-            0.0 => Gap { from, to: from, part: 0.0, whole: 1.0 },
-            whole => Gap { from, to, part: keys.distance(from, row), whole },
-        });
+    for sorted in order.sorted_partitions() {
+        find_gaps(values, &keys, sorted, &mut gaps);
     }
     let mut filled = numbers.interpolate(&gaps);
     if let DataType::Time32(unit) | DataType::Time64(unit) = values.data_type() {
@@ -76,6 +64,29 @@ pub(super) fn evaluate(
         filled = cast(&filled, &integer)?;
     }
     Ok(zip(&is_null(values)?, &cast(&filled, values.data_type())?, values)?)
+}
+
+/// Sets the gap of each row of a partition that can be filled.
+fn find_gaps(values: &ArrayRef, keys: &Numbers, sorted: &[usize], gaps: &mut [Option<Gap>]) {
+    let rows = || sorted.iter().copied().filter(|row| keys.is_finite(*row));
+    let known: Vec<usize> = rows().filter(|row| values.is_valid(*row)).collect();
+    if known.is_empty() {
+        return;
+    }
+    let mut passed_count = 0_usize;
+    for row in rows() {
+        if values.is_valid(row) {
+            passed_count += 1;
+            continue;
+        }
+        let next = passed_count.max(1).min(known.len() - 1);
+        let from = known[next.saturating_sub(1)];
+        let to = known[next];
+        gaps[row] = Some(match keys.distance(from, to) {
+            0.0 => Gap { from, to: from, part: 0.0, whole: 1.0 },
+            whole => Gap { from, to, part: keys.distance(from, row), whole },
+        });
+    }
 }
 
 /// A missing value that lies `part / whole` of the way between two rows.

@@ -24,7 +24,7 @@ pub(super) fn len(frame: &Frame) -> usize {
     frame.iter().map(ExactSizeIterator::len).sum()
 }
 
-/// The frames of all rows of a partition.
+/// The frames of all rows of some partitions.
 pub(super) struct Frames {
     bounds: frames::Frames,
     /// The peer group of each row.
@@ -58,32 +58,32 @@ impl Frames {
 }
 
 /// The first row of each peer group, then the number of rows.
-fn find_peers(keys: &[ArrayRef], row_count: u32) -> Result<Vec<u32>> {
-    let mut starts = vec![0];
-    if !keys.is_empty() {
-        let rows = keys::encode(keys, &[])?;
-        starts.extend(
-            (1..row_count).filter(|at| rows.row(*at as usize) != rows.row(*at as usize - 1)),
-        );
+fn find_peers(keys: &[ArrayRef], partition_starts: &[u32]) -> Result<Vec<u32>> {
+    if keys.is_empty() {
+        return Ok(partition_starts.to_vec());
     }
-    starts.push(row_count);
+    let rows = keys::encode(keys, &[])?;
+    let differs = |at: &u32| rows.row(*at as usize) != rows.row(*at as usize - 1);
+    let mut starts = vec![0];
+    for ends in partition_starts.windows(2) {
+        starts.extend((ends[0] + 1..ends[1]).filter(differs));
+        starts.push(ends[1]);
+    }
     Ok(starts)
 }
 
-/// Computes the frames of a partition that is not empty.
+/// Computes the frames of partitions that are not empty.
 pub(super) fn compute(
     spec: &Spec,
     start: &ArrayRef,
     end: &ArrayRef,
     keys: &[ArrayRef],
+    partition_starts: &[u32],
 ) -> Result<Frames> {
     let len = start.len();
-    let Ok(row_count) = u32::try_from(len) else {
-        return Err(Error::unsupported("this window function over 2^32 rows or more").into());
-    };
-    let peers = find_peers(keys, row_count)?;
-    let partition = Partition { start: 0, end: row_count, peers: &peers };
-    let edge = |bound, is_end| Edge { spec, partition: &partition, bound, is_end };
+    let peers = find_peers(keys, partition_starts)?;
+    let partitions = Vec::from_iter(Partition::list(partition_starts, &peers));
+    let edge = |bound, is_end| Edge { spec, partitions: &partitions, len, bound, is_end };
     let (first, last) = (edge(spec.start, false), edge(spec.end, true));
     let listed = |starts, ends| frames::Frames {
         starts: Positions::Listed(starts),
@@ -100,7 +100,9 @@ pub(super) fn compute(
 /// The start of the frames, or their end, which is exclusive.
 struct Edge<'a> {
     spec: &'a Spec,
-    partition: &'a Partition<'a>,
+    partitions: &'a [Partition<'a>],
+    /// The number of their rows.
+    len: usize,
     bound: Bound,
     is_end: bool,
 }
@@ -108,9 +110,7 @@ struct Edge<'a> {
 impl Edge<'_> {
     fn positions(&self, values: &ArrayRef, keys: &[ArrayRef]) -> Result<Vec<u32>> {
         match (self.bound, self.spec.units) {
-            (Bound::Unbounded, _) => {
-                Ok(self.build(|builder| builder.add_unbounded(self.partition)))
-            }
+            (Bound::Unbounded, _) => Ok(self.build(BoundBuilder::add_unbounded)),
             (Bound::CurrentRow, units) => Ok(self.step(units, |_| 0)),
             (_, Units::Range) => self.search(values, keys),
             _ => {
@@ -130,17 +130,17 @@ impl Edge<'_> {
         }
     }
 
-    fn build(&self, add: impl FnOnce(&mut BoundBuilder)) -> Vec<u32> {
-        let mut builder = BoundBuilder::new(self.is_end, self.partition.end as usize);
-        add(&mut builder);
+    fn build(&self, add: impl Fn(&mut BoundBuilder, &Partition<'_>)) -> Vec<u32> {
+        let mut builder = BoundBuilder::new(self.is_end, self.len);
+        self.partitions.iter().for_each(|partition| add(&mut builder, partition));
         builder.finish()
     }
 
     /// For each row, the edge of the row or group at its offset.
     fn step(&self, units: Units, offset: impl Fn(usize) -> i64) -> Vec<u32> {
-        self.build(|builder| match units {
-            Units::Rows => builder.add_rows(self.partition, offset),
-            Units::Range | Units::Groups => builder.add_groups(self.partition, offset),
+        self.build(|builder, partition| match units {
+            Units::Rows => builder.add_rows(partition, &offset),
+            Units::Range | Units::Groups => builder.add_groups(partition, &offset),
         })
     }
 
@@ -165,8 +165,9 @@ impl Edge<'_> {
             Ordering::Equal => self.is_end,
             order => order == Ordering::Less,
         };
-        let found =
-            self.build(|builder| builder.add_range(self.partition, key.nulls(), false, is_before));
+        let found = self.build(|builder, partition| {
+            builder.add_range(partition, key.nulls(), false, is_before)
+        });
         let at_peers = self.step(Units::Groups, |_| 0);
         let wrong_side =
             if self.bound == Bound::Preceding { Ordering::Less } else { Ordering::Greater };

@@ -4,7 +4,7 @@
 //!
 //! The binder turns such a call into one of a [`GeneralWindow`], which holds its options, gets a
 //! whole partition and computes the frames itself. So it runs unchanged in every window operator.
-//! Its arguments are:
+//! Ours passes it many partitions at once. Its arguments are:
 //!
 //! ```text
 //! filter, start, end, struct(window keys), struct(argument keys), args...
@@ -27,7 +27,7 @@ mod wavelet;
 use std::sync::Arc;
 
 use aggregate::Aggregator;
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, new_empty_array};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, new_empty_array};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::common::{Result, internal_err};
 use datafusion::logical_expr::expr::WindowFunction;
@@ -37,6 +37,8 @@ use datafusion::logical_expr::{
     AggregateUDF, Expr, PartitionEvaluator, Signature, Volatility, WindowFunctionDefinition,
     WindowUDF, WindowUDFImpl,
 };
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 pub use positional::Positional;
 use selection::Selection;
 use spec::Spec;
@@ -123,6 +125,41 @@ impl GeneralWindow {
         }
     }
 
+    /// The results of a call with these arguments for sorted rows. `starts` has the first row of
+    /// each partition, and then the number of rows. No partition is empty.
+    ///
+    /// # Errors
+    /// Those of the arguments and of the function.
+    pub fn evaluate_partitions(
+        &self,
+        args: &[Arc<dyn PhysicalExpr>],
+        rows: &RecordBatch,
+        starts: &[u32],
+    ) -> Result<ArrayRef> {
+        let fields = args.iter().map(|arg| arg.return_field(rows.schema_ref()));
+        let evaluator = self.create_evaluator(args, &fields.collect::<Result<Vec<_>>>()?)?;
+        evaluator.evaluate_partitions(&evaluate_expressions_to_arrays(args, rows)?, starts)
+    }
+
+    fn create_evaluator(
+        &self,
+        exprs: &[Arc<dyn PhysicalExpr>],
+        fields: &[FieldRef],
+    ) -> Result<Evaluator> {
+        let result_type = self.result_type(fields)?;
+        let function = match &self.kind {
+            Kind::Aggregate(aggregate) => Function::Aggregate(Aggregator::try_new(
+                Arc::clone(aggregate),
+                &exprs[LEADING_COUNT..],
+                &fields[LEADING_COUNT..],
+                &result_type,
+            )?),
+            Kind::Positional(positional) => Function::Positional(*positional),
+            Kind::Fill => Function::Fill,
+        };
+        Ok(Evaluator { spec: self.spec.clone(), function, result_type })
+    }
+
     /// The types that the arguments of the call are cast to, or `None` if they do not fit.
     fn coerce_arguments(&self, types: &[DataType]) -> Option<Vec<DataType>> {
         match &self.kind {
@@ -190,19 +227,7 @@ impl WindowUDFImpl for GeneralWindow {
         &self,
         args: PartitionEvaluatorArgs,
     ) -> Result<Box<dyn PartitionEvaluator>> {
-        let (exprs, fields) = (args.input_exprs(), args.input_fields());
-        let result_type = self.result_type(fields)?;
-        let function = match &self.kind {
-            Kind::Aggregate(aggregate) => Function::Aggregate(Aggregator::try_new(
-                Arc::clone(aggregate),
-                &exprs[LEADING_COUNT..],
-                &fields[LEADING_COUNT..],
-                &result_type,
-            )?),
-            Kind::Positional(positional) => Function::Positional(*positional),
-            Kind::Fill => Function::Fill,
-        };
-        Ok(Box::new(Evaluator { spec: self.spec.clone(), function, result_type }))
+        Ok(Box::new(self.create_evaluator(args.input_exprs(), args.input_fields())?))
     }
 }
 
@@ -222,14 +247,21 @@ struct Evaluator {
 
 impl PartitionEvaluator for Evaluator {
     fn evaluate_all(&mut self, values: &[ArrayRef], row_count: usize) -> Result<ArrayRef> {
+        match u32::try_from(row_count) {
+            Ok(0) => Ok(new_empty_array(&self.result_type)),
+            Ok(row_count) => self.evaluate_partitions(values, &[0, row_count]),
+            Err(_) => Err(Error::unsupported("this window function over 2^32 rows or more").into()),
+        }
+    }
+}
+
+impl Evaluator {
+    fn evaluate_partitions(&self, values: &[ArrayRef], starts: &[u32]) -> Result<ArrayRef> {
         let [filter, start, end, window_keys, argument_keys, args @ ..] = values else {
             return internal_err!("a general window function has too few arguments");
         };
-        if row_count == 0 {
-            return Ok(new_empty_array(&self.result_type));
-        }
         let spec = &self.spec;
-        let frames = || frames::compute(spec, start, end, columns_of(window_keys));
+        let frames = || frames::compute(spec, start, end, columns_of(window_keys), starts);
         let select = || {
             let filter = filter.as_boolean();
             let nulls = args.first().filter(|_| spec.ignores_nulls).and_then(|x| x.logical_nulls());
@@ -238,7 +270,7 @@ impl PartitionEvaluator for Evaluator {
                     && filter.value(row)
                     && nulls.as_ref().is_none_or(|nulls| nulls.is_valid(row))
             };
-            Selection::try_new(row_count, is_selected, columns_of(argument_keys), &spec.order)
+            Selection::try_new(starts, is_selected, columns_of(argument_keys), &spec.order)
         };
         match &self.function {
             Function::Aggregate(aggregator) => {

@@ -18,11 +18,13 @@ use super::spec::Direction;
 use super::wavelet::Wavelet;
 
 pub(super) struct Selection {
-    /// The selected rows of the partition.
+    /// The first row of each partition, then the number of rows.
+    partition_starts: Vec<u32>,
+    /// The selected rows.
     rows: Vec<usize>,
     /// How many rows are selected before each row, and then in all.
     before: Vec<usize>,
-    /// The rows of the partition in the order of the function; ties keep the order of the window.
+    /// The rows of each partition in the order of the function; ties keep the order of the window.
     sorted: Vec<usize>,
     /// The position of each row in `sorted`.
     ranks: Vec<usize>,
@@ -33,12 +35,14 @@ pub(super) struct Selection {
 
 impl Selection {
     pub(super) fn try_new(
-        row_count: usize,
+        partition_starts: &[u32],
         is_selected: impl Fn(usize) -> bool,
         keys: &[ArrayRef],
         directions: &[Direction],
     ) -> Result<Selection> {
-        let (mut rows, mut before) = (Vec::new(), vec![0]);
+        let row_count = partition_starts.last().map_or(0, |end| *end as usize);
+        let mut rows = Vec::new();
+        let mut before = vec![0];
         for row in 0..row_count {
             if is_selected(row) {
                 rows.push(row);
@@ -48,16 +52,27 @@ impl Selection {
         let keys = (!keys.is_empty()).then(|| keys::encode(keys, directions)).transpose()?;
         let mut sorted: Vec<usize> = (0..row_count).collect();
         if let Some(keys) = &keys {
-            sorted.sort_by_key(|row| keys.row(*row));
+            for ends in partition_starts.windows(2) {
+                sorted[ends[0] as usize..ends[1] as usize].sort_by_key(|row| keys.row(*row));
+            }
         }
         let mut ranks = vec![0; row_count];
         for (rank, row) in sorted.iter().enumerate() {
             ranks[*row] = rank;
         }
-        Ok(Selection { rows, before, sorted, ranks, keys, index: OnceCell::new() })
+        let partition_starts = partition_starts.to_vec();
+        Ok(Selection {
+            partition_starts,
+            rows,
+            before,
+            sorted,
+            ranks,
+            keys,
+            index: OnceCell::new(),
+        })
     }
 
-    /// The number of rows in the partition.
+    /// The number of rows in all partitions.
     pub(super) fn row_count(&self) -> usize {
         self.ranks.len()
     }
@@ -66,9 +81,15 @@ impl Selection {
         self.before[row] < self.before[row + 1]
     }
 
-    /// All rows of the partition, in the order of the function.
-    pub(super) fn sorted(&self) -> &[usize] {
-        &self.sorted
+    pub(super) fn partition_starts(&self) -> &[u32] {
+        &self.partition_starts
+    }
+
+    /// All rows of each partition, in the order of the function.
+    pub(super) fn sorted_partitions(&self) -> impl Iterator<Item = &[usize]> {
+        self.partition_starts
+            .windows(2)
+            .map(|ends| &self.sorted[ends[0] as usize..ends[1] as usize])
     }
 
     pub(super) fn rank(&self, row: usize) -> usize {
@@ -77,9 +98,13 @@ impl Selection {
 
     /// The ranks of the rows that tie with a row.
     pub(super) fn ties(&self, row: usize) -> Range<usize> {
-        let Some(keys) = &self.keys else { return 0..self.row_count() };
-        let start = self.sorted.partition_point(|other| keys.row(*other) < keys.row(row));
-        start..self.sorted.partition_point(|other| keys.row(*other) <= keys.row(row))
+        let next = self.partition_starts.partition_point(|start| *start as usize <= row);
+        let ranks = self.partition_starts[next - 1] as usize..self.partition_starts[next] as usize;
+        let Some(keys) = &self.keys else { return ranks };
+        let sorted = &self.sorted[ranks.clone()];
+        let start = sorted.partition_point(|other| keys.row(*other) < keys.row(row));
+        let end = sorted.partition_point(|other| keys.row(*other) <= keys.row(row));
+        ranks.start + start..ranks.start + end
     }
 
     /// The values of the selected rows.
