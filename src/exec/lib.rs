@@ -44,6 +44,7 @@ pub mod hash_join;
 pub mod input_order;
 pub mod late_materialization;
 pub mod loop_join;
+mod nested_loop;
 pub mod ordered_coalesce;
 mod own_time;
 pub mod parquet_scan;

@@ -11,6 +11,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::compute::concat_batches;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::common::{DataFusionError, JoinType, NullEquality, Result};
@@ -18,7 +19,6 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::lit;
 use datafusion::physical_plan::coop::cooperative;
-use datafusion::physical_plan::joins::utils::JoinFilter;
 use datafusion::physical_plan::joins::{
     CrossJoinExec, HashJoinExec, NestedLoopJoinExec, PartitionMode,
 };
@@ -35,8 +35,8 @@ use swath_functions::bounds::Bounds;
 use swath_functions::bounds::size::{Views, array_bytes, largest_value_bytes};
 
 use super::cross_join::{COPIED_BYTES_MAX, CrossJoin};
-use super::expr::cancelable::cancelable;
 use super::hash_join::{SharedHashJoinExec, find_alternatives};
+use super::nested_loop::join_with_rows;
 use super::spill::{Batches, LowMemoryMode, MemoryBudget, stream_source};
 
 type Plan = Arc<dyn ExecutionPlan>;
@@ -134,9 +134,10 @@ async fn choose(original: Plan, context: Arc<TaskContext>) -> Result<ChosenJoin>
     let unlimited = TaskContext::default().with_session_config(config.with_batch_size(batch_rows));
     let join = match original.downcast_ref::<NestedLoopJoinExec>() {
         Some(nested) => {
-            let left = stream_source(&schema, vec![stream::iter(batches).map(Ok).boxed()], None)?;
+            let left = concat_batches(&schema, &batches)?;
             let right = bind(&right, &context, 0, rows_max)?;
-            Join::Operator(cancelable_join(nested, left, right, &context)?)
+            let bounds = Bounds::from_options(context.session_config().options());
+            Join::Operator(join_with_rows(nested, &left, right, bounds)?)
         }
         None => Join::Cross {
             join: Arc::new(CrossJoin { schema: original.schema(), left: batches, batch_rows }),
@@ -145,26 +146,6 @@ async fn choose(original: Plan, context: Arc<TaskContext>) -> Result<ChosenJoin>
         },
     };
     Ok(ChosenJoin { join, context: Arc::new(unlimited), _memory: memory })
-}
-
-/// The same join of other inputs. It does not yield while its filter rejects all pairs.
-fn cancelable_join(
-    join: &NestedLoopJoinExec,
-    left: Plan,
-    right: Plan,
-    context: &TaskContext,
-) -> Result<Plan> {
-    let bounds = Bounds::from_options(context.session_config().options());
-    let filter = join.filter().map(|filter| {
-        let columns = filter.column_indices().to_vec();
-        JoinFilter::new(
-            cancelable(filter.expression(), bounds),
-            columns,
-            Arc::clone(filter.schema()),
-        )
-    });
-    let projection = join.projection().as_deref().map(<[usize]>::to_vec);
-    Ok(Arc::new(NestedLoopJoinExec::try_new(left, right, filter, join.join_type(), projection)?))
 }
 
 /// A plan that runs `input` in this context, whichever it is executed in. The join adds

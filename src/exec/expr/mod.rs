@@ -62,7 +62,7 @@ pub(crate) fn accelerate_predicate(predicate: &Expr, schema: &SchemaRef) -> Resu
 }
 
 /// Adds substring searches and kernels.
-fn with_fast_parts(expr: Expr, schema: &SchemaRef) -> Result<Expr> {
+pub(crate) fn with_fast_parts(expr: Expr, schema: &SchemaRef) -> Result<Expr> {
     let searching = expr.transform_down(|expr| {
         Ok(match SubstringSearchExpr::new(&expr, schema) {
             Some(search) => {

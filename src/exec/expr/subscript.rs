@@ -2,17 +2,20 @@
 //! once.
 //!
 //! DataFusion copies one row at a time, which also loses the dictionary codes of strings. For
-//! `cardinality`, it slices each row where the offsets are enough.
+//! `cardinality`, it slices each row where the offsets are enough. For `array_has`, it copies a
+//! constant list once for each row.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, StructArray, UInt32Array, UInt64Array, new_null_array,
+    Array, ArrayRef, AsArray, BooleanArray, Scalar, StructArray, UInt32Array, UInt64Array,
+    new_null_array,
 };
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 use datafusion::arrow::compute::kernels::cmp::{eq, not_distinct};
 use datafusion::arrow::compute::{is_not_null, take};
 use datafusion::arrow::datatypes::{DataType, Int64Type, Schema};
+use datafusion::common::ScalarValue;
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::ScalarFunctionExpr;
 use swath_common::nested_types::trim_elements;
@@ -33,6 +36,7 @@ pub(super) fn find_kernel(expr: &Expr, schema: &Schema) -> Option<Kernel> {
         "array_element" if matches!(data_type()?, DataType::List(_)) => {
             Some(Box::new(list_element))
         }
+        "array_has" => Some(Box::new(constant_list_has)),
         "array_position" if matches!(data_type()?, DataType::List(_)) => {
             Some(Box::new(list_position))
         }
@@ -88,6 +92,26 @@ fn list_position(operands: &[ColumnarValue]) -> Option<ArrayRef> {
         (found < end && lists.is_valid(row)).then_some((found - start + 1) as u64)
     });
     Some(Arc::new(UInt64Array::from_iter(positions)))
+}
+
+fn constant_list_has(operands: &[ColumnarValue]) -> Option<ArrayRef> {
+    let [ColumnarValue::Scalar(ScalarValue::List(list)), ColumnarValue::Array(wanted)] = operands
+    else {
+        return None;
+    };
+    let items = list.is_valid(0).then(|| list.value(0))?;
+    // DataFusion has its own rules for these.
+    if items.logical_null_count() > 0
+        || wanted.data_type().is_nested()
+        || wanted.data_type().is_floating()
+    {
+        return None;
+    }
+    let mut is_found = BooleanBuffer::new_unset(wanted.len());
+    for index in 0..items.len() {
+        is_found = &is_found | eq(wanted, &Scalar::new(items.slice(index, 1))).ok()?.values();
+    }
+    Some(Arc::new(BooleanArray::new(is_found, wanted.logical_nulls())))
 }
 
 fn map_value(operands: &[ColumnarValue]) -> Option<ArrayRef> {

@@ -307,7 +307,7 @@ impl Binder<'_> {
             return Ok(found);
         }
         let are_known = list.clone().is_not_null().and(value.clone().is_not_null());
-        self.call_builtin("coalesce", vec![found, searched_case([(are_known, lit(false))], None)])
+        Ok(searched_case([(are_known, found.is_true())], None))
     }
 
     /// Binds positional and named arguments, and returns them in the order of the parameters.
