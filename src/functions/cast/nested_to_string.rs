@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, StringViewBuilder};
+use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::arrow::compute::concat;
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::arrow::json::writer::{EncoderOptions, make_encoder};
@@ -11,9 +11,8 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
-use swath_common::error::Error;
-use swath_common::values::display::Values;
 use swath_common::values::display::json::JsonEncoders;
+use swath_common::values::display::{Values, write_strings};
 
 use crate::bounds::Bounds;
 use crate::bounds::size::{Views, array_bytes};
@@ -137,19 +136,7 @@ pub fn has_custom_format(data_type: &DataType) -> bool {
 /// Values as result tables display them.
 pub(crate) fn text(array: &ArrayRef) -> Result<ArrayRef> {
     let values = Values::new(array)?;
-    let mut strings = StringViewBuilder::with_capacity(array.len());
-    let mut text = Vec::new();
-    for row in 0..array.len() {
-        text.clear();
-        if values.write(row, &mut text)? {
-            let text =
-                std::str::from_utf8(&text).map_err(|error| Error::data(error.to_string()))?;
-            strings.append_value(text);
-        } else {
-            strings.append_null();
-        }
-    }
-    Ok(Arc::new(strings.finish()))
+    Ok(Arc::new(write_strings(array.len(), |row, text| values.write(row, text))?))
 }
 
 /// Converts values to JSON strings.
@@ -160,16 +147,12 @@ pub(crate) fn json(array: &ArrayRef) -> Result<ArrayRef> {
         .with_encoder_factory(Arc::new(JsonEncoders));
     let nulls = array.logical_nulls();
     let mut encoder = make_encoder(&field, array, &options)?;
-    let (mut strings, mut text) = (StringViewBuilder::with_capacity(array.len()), Vec::new());
-    for row in 0..array.len() {
-        if nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
-            strings.append_null();
-            continue;
+    let strings = write_strings(array.len(), |row, text| {
+        let is_valid = nulls.as_ref().is_none_or(|nulls| nulls.is_valid(row));
+        if is_valid {
+            encoder.encode(row, text);
         }
-        text.clear();
-        encoder.encode(row, &mut text);
-        let text = std::str::from_utf8(&text).map_err(|error| Error::data(error.to_string()))?;
-        strings.append_value(text);
-    }
-    Ok(Arc::new(strings.finish()))
+        Ok(is_valid)
+    })?;
+    Ok(Arc::new(strings))
 }

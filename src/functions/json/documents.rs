@@ -1,6 +1,7 @@
 //! Functions from JSON documents to a string, computed row by row: `json`, `json_set`,
 //! `json_merge_patch` and others.
 
+use std::borrow::Cow;
 use std::hash::{Hash, Hasher};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -27,7 +28,7 @@ type Kernel = fn(&[Option<&str>]) -> Result<Option<String>>;
 pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
     const MANY: usize = usize::MAX;
     let all: [(&str, RangeInclusive<usize>, Kernel); 14] = [
-        ("json(json)", 1..=1, |row| map(row, |json| json.to_string())),
+        ("json(json)", 1..=1, |row| Ok(row[0].map(minify).transpose()?.map(Cow::into_owned))),
         ("json_pretty(json)", 1..=1, |row| map(row, |json| format!("{json:#}"))),
         ("json_type(json)", 1..=1, name_type),
         ("json_structure(json)", 1..=1, |row| map(row, |json| structure_of(&json).to_string())),
@@ -51,6 +52,13 @@ pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
 
 fn map(row: &[Option<&str>], convert: fn(Json<'_>) -> String) -> Result<Option<String>> {
     Ok(row[0].map(Json::parse).transpose()?.map(convert))
+}
+
+fn minify(text: &str) -> Result<Cow<'_, str>> {
+    if scan::accepts(text) {
+        return RawJson(text.trim_ascii()).minify();
+    }
+    Ok(Cow::Owned(Json::parse(text)?.to_string()))
 }
 
 fn name_type(row: &[Option<&str>]) -> Result<Option<String>> {
@@ -107,8 +115,8 @@ fn diff(row: &[Option<&str>]) -> Result<Option<String>> {
 }
 
 fn array(row: &[Option<&str>]) -> Result<Option<String>> {
-    let items = row.iter().map(|text| text.map_or(Ok(Json::Null), Json::parse));
-    Ok(Some(Json::Array(items.collect::<Result<_>>()?).to_string()))
+    let items = row.iter().map(|text| minify(text.unwrap_or("null")));
+    Ok(Some(["[", &items.collect::<Result<Vec<_>>>()?.join(","), "]"].concat()))
 }
 
 #[derive(Debug)]

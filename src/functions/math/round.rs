@@ -79,6 +79,9 @@ impl ScalarUDFImpl for Round {
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let wanted = args.return_type().clone();
         if self.truncates_integer(&wanted) {
+            if let [integers] = &args.args[..] {
+                return Ok(integers.clone());
+            }
             args.return_field = Arc::new(Field::new("", crate::ANY_INTEGER, true));
             args.arg_fields[0] = Arc::clone(&args.return_field);
             args.args[0] = args.args[0].cast_to(&crate::ANY_INTEGER, None)?;

@@ -46,20 +46,23 @@ impl ScalarUDFImpl for MapLookup {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let arrays = ColumnarValue::values_to_arrays(&args.args)?;
-        let maps = arrays[0].as_map();
-        let common = common_type(maps.key_type(), arrays[1].data_type(), Context::Comparison)
+        // A constant map is not copied for each row.
+        let maps = args.args[0].to_array(1)?;
+        let maps = maps.as_map();
+        let wanted = args.args[1].to_array(maps.len())?;
+        let common = common_type(maps.key_type(), wanted.data_type(), Context::Comparison)
             .unwrap_or_else(|| maps.key_type().clone());
         let keys = cast_array(maps.keys(), &common, true)?;
-        let wanted = cast_array(&arrays[1], &common, true)?;
+        let wanted = cast_array(&wanted, &common, true)?;
         let (keys, wanted) = (equality_key(&keys)?, equality_key(&wanted)?);
         let compare = make_comparator(&keys, &wanted, SortOptions::default())?;
         let offsets = maps.value_offsets();
-        let found: UInt64Array = (0..maps.len())
+        let found: UInt64Array = (0..wanted.len())
             .map(|row| {
-                let mut entries = offsets[row] as usize..offsets[row + 1] as usize;
+                let map = row.min(maps.len() - 1);
+                let mut entries = offsets[map] as usize..offsets[map + 1] as usize;
                 let entry = entries.find(|entry| compare(*entry, row).is_eq())?;
-                (maps.is_valid(row) && wanted.is_valid(row)).then_some(entry as u64)
+                (maps.is_valid(map) && wanted.is_valid(row)).then_some(entry as u64)
             })
             .collect();
         Ok(ColumnarValue::Array(take(maps.values(), &found, None)?))

@@ -7,7 +7,10 @@ pub mod scalar_text;
 use std::io;
 use std::ops::Range;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, LargeStringArray, NullBufferBuilder, RecordBatch, StringViewArray,
+};
+use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::{
     DataType, Date32Type, DurationMicrosecondType, DurationMillisecondType, DurationNanosecondType,
     DurationSecondType, Float32Type, Float64Type, IntervalMonthDayNanoType, IntervalUnit,
@@ -136,6 +139,10 @@ impl<'a> Values<'a> {
             out.extend_from_slice(strings.value(row).as_bytes());
             return Ok(());
         }
+        if let Some(strings) = self.array.as_string_opt::<i32>() {
+            out.extend_from_slice(strings.value(row).as_bytes());
+            return Ok(());
+        }
         if let Some(span) = interval_at(self.array, row) {
             write_interval(span, out);
             return Ok(());
@@ -190,6 +197,25 @@ impl<'a> Values<'a> {
         }
         Ok(())
     }
+}
+
+/// The strings that `write` appends for each row. It returns false, without writing, for NULL.
+pub fn write_strings(
+    row_count: usize,
+    mut write: impl FnMut(usize, &mut Vec<u8>) -> io::Result<bool>,
+) -> io::Result<StringViewArray> {
+    let mut text = Vec::new();
+    let mut offsets = Vec::with_capacity(row_count + 1);
+    let mut nulls = NullBufferBuilder::new(row_count);
+    offsets.push(0);
+    for row in 0..row_count {
+        nulls.append(write(row, &mut text)?);
+        offsets.push(text.len() as i64);
+    }
+    text.shrink_to_fit();
+    let offsets = OffsetBuffer::new(offsets.into());
+    let strings = LargeStringArray::try_new(offsets, text.into(), nulls.finish());
+    Ok(StringViewArray::from(&strings.map_err(io::Error::other)?))
 }
 
 /// Appends items between two brackets, with commas between them.

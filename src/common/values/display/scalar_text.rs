@@ -3,15 +3,20 @@
 //! Invariant: the text is the same as that of Arrow's formatter, which allocates and interprets a
 //! format string for each value. Types and years that are not handled here are left to it.
 
+use std::sync::Arc;
+
 use chrono::{Datelike, NaiveDate};
 use datafusion::arrow::array::{Array, AsArray};
 use datafusion::arrow::buffer::{BooleanBuffer, ScalarBuffer};
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, Date32Type, Decimal128Type, Float64Type, Int64Type};
+use datafusion::arrow::datatypes::{
+    DataType, Date32Type, Decimal128Type, Float64Type, Int64Type, TimeUnit,
+};
 
 use super::digits::{append_prefix, fraction_digits, write_short_decimal, write_unsigned};
 use crate::calendar::SECONDS_PER_DAY;
 use crate::time_zone::ticks_per_second;
+use crate::zone_offsets::ZoneOffsets;
 
 /// The days from 0001-01-01, which is day 1, to 1970-01-01.
 const EPOCH_DAYS_FROM_CE: i64 = 719_163;
@@ -44,9 +49,17 @@ pub enum Scalars {
     Timestamp {
         ticks: ScalarBuffer<i64>,
         per_second: i64,
-        is_utc: bool,
+        offset: Offset,
         style: TimestampStyle,
     },
+}
+
+/// What follows the local time of a timestamp.
+pub enum Offset {
+    None,
+    Utc,
+    /// Only in the style of SQL.
+    OfZone(Arc<ZoneOffsets>),
 }
 
 impl Scalars {
@@ -70,18 +83,22 @@ impl Scalars {
                 ticks: integers()?,
                 nanos_per_tick: NANOS_PER_SECOND / ticks_per_second(*unit),
             },
-            DataType::Timestamp(unit, zone)
-                if matches!(zone.as_deref(), None | Some("UTC" | "+00:00")) =>
-            {
+            DataType::Timestamp(unit, zone) => {
+                let offset = match zone.as_deref() {
+                    None => Offset::None,
+                    Some("UTC" | "+00:00") => Offset::Utc,
+                    Some(_) if style == TimestampStyle::Iso => return None,
+                    Some(name) => Offset::OfZone(ZoneOffsets::shared(name, name.parse().ok()?)),
+                };
                 let per_second = ticks_per_second(*unit);
-                Scalars::Timestamp { ticks: integers()?, per_second, is_utc: zone.is_some(), style }
+                Scalars::Timestamp { ticks: integers()?, per_second, offset, style }
             }
             _ => return None,
         })
     }
 
     /// Appends a value that is not NULL. Returns false, without writing, if its year does not have
-    /// four digits, or if a time is not within a day.
+    /// four digits, if a time is not within a day, or if an offset has seconds.
     #[inline]
     pub fn write(&self, row: usize, out: &mut Vec<u8>) -> bool {
         match self {
@@ -105,7 +122,7 @@ impl Scalars {
                 }
                 write_time(seconds as u32, nanos, TimestampStyle::Sql, out);
             }
-            Scalars::Timestamp { ticks, per_second, is_utc, style } => {
+            Scalars::Timestamp { ticks, per_second, offset, style } => {
                 // Division by a constant is much faster.
                 let (seconds, nanos) = match per_second {
                     1 => (ticks[row], 0),
@@ -113,15 +130,21 @@ impl Scalars {
                     1_000_000 => split_seconds::<1_000_000>(ticks[row]),
                     _ => split_seconds::<1_000_000_000>(ticks[row]),
                 };
-                if !write_date(seconds.div_euclid(SECONDS_PER_DAY), out) {
+                let local = match offset {
+                    Offset::OfZone(zone) => zone.utc_to_local(seconds, TimeUnit::Second),
+                    Offset::None | Offset::Utc => Some(seconds),
+                };
+                let Some(local) = local else { return false };
+                let offset_seconds = local - seconds;
+                if offset_seconds % 60 != 0 || !write_date(local.div_euclid(SECONDS_PER_DAY), out) {
                     return false;
                 }
                 out.push(if *style == TimestampStyle::Iso { b'T' } else { b' ' });
-                write_time(seconds.rem_euclid(SECONDS_PER_DAY) as u32, nanos, *style, out);
-                match (is_utc, style) {
-                    (false, _) => {}
-                    (true, TimestampStyle::Sql) => out.extend_from_slice(b"+00:00"),
-                    (true, TimestampStyle::Iso) => out.push(b'Z'),
+                write_time(local.rem_euclid(SECONDS_PER_DAY) as u32, nanos, *style, out);
+                match (offset, style) {
+                    (Offset::None, _) => {}
+                    (_, TimestampStyle::Sql) => write_offset(offset_seconds / 60, out),
+                    (_, TimestampStyle::Iso) => out.push(b'Z'),
                 }
             }
         }
@@ -190,6 +213,15 @@ fn write_date(days: i64, out: &mut Vec<u8>) -> bool {
     true
 }
 
+#[inline]
+fn write_offset(minutes: i64, out: &mut Vec<u8>) {
+    let sign = if minutes < 0 { b'-' } else { b'+' };
+    let minutes = minutes.unsigned_abs() as u32;
+    let [h1, h2] = two_digits(minutes / 60);
+    let [m1, m2] = two_digits(minutes % 60);
+    out.extend_from_slice(&[sign, h1, h2, b':', m1, m2]);
+}
+
 /// Writes a time of less than 100 hours.
 pub(super) fn write_time(seconds: u32, nanos: u32, style: TimestampStyle, out: &mut Vec<u8>) {
     let ([h1, h2], [m1, m2]) = (two_digits(seconds / 3600), two_digits(seconds / 60 % 60));
@@ -206,13 +238,33 @@ pub(super) fn write_time(seconds: u32, nanos: u32, style: TimestampStyle, out: &
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use datafusion::arrow::array::{ArrayRef, Decimal128Array, Float64Array, Int64Array};
-    use datafusion::arrow::datatypes::TimeUnit;
+    use datafusion::arrow::datatypes::TimestampSecondType;
     use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
     use super::*;
+
+    #[test]
+    fn times_in_zones_are_those_of_the_general_formatter() {
+        // About every 40 days from 1850 to 2150.
+        let seconds = (-1_100..1_650_i64).map(|step| step * 3_456_789);
+        let seconds = Int64Array::from_iter_values(seconds.chain([i64::MIN, i64::MAX]));
+        let options = FormatOptions::new().with_timestamp_tz_format(Some("%Y-%m-%d %H:%M:%S%:z"));
+        for zone in ["America/St_Johns", "Europe/London", "Asia/Kathmandu", "-00:30"] {
+            let times = seconds.reinterpret_cast::<TimestampSecondType>().with_timezone(zone);
+            let scalars = Scalars::new(&times, TimestampStyle::Sql).expect("a fast type");
+            let general = crate::zone::array_formatter(&times, &options).expect("a formatter");
+            let mut count = 0;
+            for row in 0..times.len() {
+                let mut text = Vec::new();
+                if scalars.write(row, &mut text) {
+                    assert_eq!(String::from_utf8_lossy(&text), general.value(row).to_string());
+                    count += 1;
+                }
+            }
+            assert!(count > 1_500, "{zone}");
+        }
+    }
 
     #[test]
     fn the_text_is_that_of_arrow() {
