@@ -1,7 +1,8 @@
-//! A kernel for a CASE whose conditions and values are cheap and cannot fail.
+//! A kernel for a CASE whose conditions and values are cheap.
 //!
 //! DataFusion filters the batch for each branch and then merges the parts. Here every branch is
 //! evaluated for all rows, and overwrites the results of the later ones where its condition holds.
+//! If a branch fails, perhaps for a row that does not reach it, the batch is left to DataFusion.
 
 use std::sync::Arc;
 
@@ -9,36 +10,88 @@ use datafusion::arrow::array::{
     Array, ArrayRef, ArrowPrimitiveType, AsArray, PrimitiveArray, StringViewArray,
 };
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
+use datafusion::arrow::compute::kernels::cmp::eq;
 use datafusion::arrow::datatypes::{
     DataType, Date32Type, Decimal128Type, Float64Type, Int32Type, Int64Type, Schema,
 };
-use datafusion::logical_expr::ColumnarValue;
-use datafusion::physical_expr::expressions::{CaseExpr, Literal};
+use datafusion::logical_expr::{ColumnarValue, Operator};
+use datafusion::physical_expr::expressions::{BinaryExpr, CaseExpr, CastExpr, Literal};
 use swath_common::overlay::overwrite;
 use swath_common::string_view::overlay_strings;
+use swath_common::values::canonical_nan;
 
 use super::conjunction::{Cost, cost};
-use super::kernel::Kernel;
+use super::kernel::{Kernel, KernelExpr};
 use super::labels::Labels;
 use crate::Expr;
 
 /// With more branches, it pays that each sees only the rows that are left.
 const BRANCHES_MAX: usize = 6;
+/// The same for a CASE that compares one value with constants, which takes less for each branch.
+const CONSTANTS_MAX: usize = 24;
 
 /// The kernel for an expression, if there is one.
 pub(super) fn find_kernel(expr: &Expr, data_type: &DataType, schema: &Schema) -> Option<Kernel> {
-    let case = expr.downcast_ref::<CaseExpr>().filter(|case| case.expr().is_none())?;
-    if case.when_then_expr().len() > BRANCHES_MAX
-        || expr.children().iter().any(|operand| cost(operand, schema) > Cost::List)
+    let case = expr.downcast_ref::<CaseExpr>()?;
+    let branches = case.when_then_expr();
+    let operands = branches.iter().flat_map(|(when, then)| [when, then]).chain(case.else_expr());
+    if !operands.into_iter().all(|operand| is_cheap(operand, schema)) {
+        return None;
+    }
+    let Some(compared) = case.expr() else {
+        return (branches.len() <= BRANCHES_MAX).then(|| branch_kernel(case, data_type))?;
+    };
+    let compared_type = compared.data_type(schema).ok()?;
+    let is_constant = |(when, then): &(Expr, Expr)| when.is::<Literal>() && then.is::<Literal>();
+    // DataFusion looks the result up in a table if ELSE is constant too.
+    if branches.len() > CONSTANTS_MAX
+        || !branches.iter().all(is_constant)
+        || case.else_expr().is_none_or(|other| other.is::<Literal>())
+        || !(compared_type.is_integer() || compared_type.is_string())
     {
         return None;
     }
+    let select = branch_kernel(case, data_type)?;
+    Some(Box::new(move |operands: &[ColumnarValue]| select(&compare_with_first(operands)?)))
+}
+
+/// Whether computing an operand for all rows takes less time than selecting those of its branch.
+fn is_cheap(operand: &Expr, schema: &Schema) -> bool {
+    use Operator::{And, Divide, Modulo, Or};
+    if cost(operand, schema) <= Cost::List {
+        return true;
+    }
+    let is_number = |expr: &Expr| expr.data_type(schema).is_ok_and(|it| it.is_numeric());
+    let takes_numbers = || operand.children().into_iter().all(is_number);
+    let is_cheap_step = match operand.downcast_ref::<BinaryExpr>().map(BinaryExpr::op) {
+        Some(And | Or) => true,
+        Some(Divide | Modulo) => false,
+        Some(_) => takes_numbers(),
+        None if operand.is::<CastExpr>() => is_number(operand) && takes_numbers(),
+        None => operand.is::<KernelExpr>() || canonical_nan::argument(operand).is_some(),
+    };
+    is_cheap_step && operand.children().into_iter().all(|child| is_cheap(child, schema))
+}
+
+/// The operands of `CASE WHEN x = a THEN ...`, given those of `CASE x WHEN a THEN ...`.
+fn compare_with_first(operands: &[ColumnarValue]) -> Option<Vec<ColumnarValue>> {
+    let [ColumnarValue::Array(compared), others @ ..] = operands else { return None };
+    let mut others = others.to_vec();
+    for [when, _] in others.as_chunks_mut::<2>().0 {
+        let ColumnarValue::Scalar(constant) = when else { return None };
+        *when = ColumnarValue::Array(Arc::new(eq(compared, &constant.to_scalar().ok()?).ok()?));
+    }
+    Some(others)
+}
+
+/// A kernel whose operands are the condition and the value of each branch, and then that of ELSE.
+fn branch_kernel(case: &CaseExpr, data_type: &DataType) -> Option<Kernel> {
     if let Some(kernel) = label_kernel(case, data_type) {
         return Some(kernel);
     }
     // DataFusion has kernels of its own for these.
     let is_simple = match (case.when_then_expr(), case.else_expr()) {
-        ([_], None) => true,
+        ([(_, value)], None) => value.children().is_empty(),
         ([(_, value)], Some(other)) => value.is::<Literal>() && other.is::<Literal>(),
         _ => false,
     };

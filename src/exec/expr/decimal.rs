@@ -1,12 +1,14 @@
 //! Kernels for DECIMAL arithmetic, rounding and casts, for values that fit in 64 bits, as nearly
 //! all do. Arrow checks each 128-bit operation for overflow; here one check covers a batch.
 
+use std::num::NonZero;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, Decimal128Array, PrimitiveArray};
 use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::datatypes::{
     ArrowPrimitiveType, DataType, Decimal128Type, Float64Type, Int32Type, Int64Type, Schema,
+    UInt64Type,
 };
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{ColumnarValue, Operator};
@@ -56,11 +58,31 @@ pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Op
         Operator::Multiply if left.checked_add(right) == Some(scale) => {
             return Some(binary_kernel(result.clone(), widening_mul));
         }
+        Operator::Modulo => return remainder_kernel(left, binary.right(), result),
         _ => return None,
     };
     let (of_left, of_right) = (scale_factor(left, scale)?, sign * scale_factor(right, scale)?);
     Some(binary_kernel(result.clone(), move |left, right| {
         widening_mul(left, of_left).wrapping_add(widening_mul(right, of_right))
+    }))
+}
+
+/// The remainder of values of the scale `from` and a constant.
+fn remainder_kernel(from: i8, divisor: &Expr, result: &DataType) -> Option<Kernel> {
+    let DataType::Decimal128(_, scale) = *result else { return None };
+    let ScalarValue::Decimal128(Some(divisor), _, divisor_scale) =
+        *divisor.downcast_ref::<Literal>()?.value()
+    else {
+        return None;
+    };
+    let magnitude = |value: i128, factor: i64| {
+        u64::try_from(value.unsigned_abs()).ok()?.checked_mul(factor.unsigned_abs())
+    };
+    let divisor = NonZero::new(magnitude(divisor, scale_factor(divisor_scale, scale)?)?)?;
+    let factor = scale_factor(from, scale)?;
+    Some(value_kernel::<Decimal128Type, Decimal128Type>(result.clone(), move |value| {
+        let remainder = i128::from(magnitude(value, factor)? % divisor);
+        Some(if value < 0 { remainder.wrapping_neg() } else { remainder })
     }))
 }
 
@@ -70,7 +92,7 @@ fn scale_factor(from: i8, to: i8) -> Option<i64> {
 }
 
 fn cast_kernel(source: &DataType, target: &DataType) -> Option<Kernel> {
-    use DataType::{Decimal128, Float64, Int32, Int64};
+    use DataType::{Decimal128, Float64, Int32, Int64, UInt64};
     Some(match (source, target) {
         (&Decimal128(_, from), &Decimal128(_, to)) if to < from => {
             rounding_kernel(from, to, Rounding::HalfAwayFromZero, target)?
@@ -81,6 +103,9 @@ fn cast_kernel(source: &DataType, target: &DataType) -> Option<Kernel> {
             unary_kernel(0, move |array| {
                 Some(rescale(array, factor, bound)?.with_data_type(Decimal128(precision, to)))
             })
+        }
+        (UInt64, Decimal128(20.., 0)) => {
+            value_kernel::<UInt64Type, Decimal128Type>(target.clone(), |value| Some(value.into()))
         }
         (&Decimal128(_, scale), Float64) => {
             let divisor = 10_f64.powi(scale.into());

@@ -138,7 +138,11 @@ impl PhysicalExpr for KernelExpr {
     }
 
     fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
-        let operands = self.evaluate_operands(batch)?;
+        let operands = match self.evaluate_operands(batch) {
+            // The row for which a branch has failed may not reach it.
+            Err(_) if self.original.is::<CaseExpr>() => return self.original.evaluate(batch),
+            operands => operands?,
+        };
         match (self.kernel)(&operands) {
             Some(result) => Ok(ColumnarValue::Array(result)),
             None => evaluate_on(&self.original, operands, batch.num_rows()),
@@ -189,7 +193,7 @@ fn evaluate_on(
 
 #[cfg(test)]
 mod tests {
-    use datafusion::arrow::array::{Decimal128Array, Int64Array};
+    use datafusion::arrow::array::{Decimal128Array, Int64Array, UInt64Array};
     use datafusion::arrow::compute::cast;
     use datafusion::arrow::datatypes::TimeUnit;
     use datafusion::common::{DFSchema, ScalarValue};
@@ -214,7 +218,7 @@ mod tests {
         };
         assert_eq!(run(&fast), run(&plain), "{expr} of {}", column.data_type());
         fast.downcast_ref::<KernelExpr>().is_some_and(|fast| {
-            (fast.kernel)(&fast.evaluate_operands(&batch).expect("operands")).is_some()
+            fast.evaluate_operands(&batch).is_ok_and(|operands| (fast.kernel)(&operands).is_some())
         })
     }
 
@@ -308,6 +312,74 @@ mod tests {
                         logical::Case::new(None, branches.into(), other.clone().map(Box::new));
                     assert!(compare(&logical::Expr::Case(case), &column));
                 }
+            }
+        }
+    }
+
+    #[test]
+    fn a_branch_of_case_fails_only_for_its_own_rows() {
+        let narrowed = logical::cast(col("x"), DataType::Int32);
+        let case = |bound: i64| {
+            let mut case = logical::when(col("x").lt(logical::lit(bound)), narrowed.clone());
+            case.otherwise(logical::lit(0)).expect("a CASE")
+        };
+        let small: ArrayRef = Arc::new(Int64Array::from_iter_values(0..200));
+        assert!(compare(&case(50), &small));
+        let large: ArrayRef = Arc::new(Int64Array::from(vec![0, 7, 1 << 40]));
+        assert!(!compare(&case(50), &large));
+        assert!(!compare(&case(i64::MAX), &large));
+    }
+
+    #[test]
+    fn the_kernel_of_a_remainder_runs_and_agrees_with_the_original() {
+        let decimal = |units, scale| logical::lit(ScalarValue::Decimal128(Some(units), 20, scale));
+        let column = |largest: i128| -> ArrayRef {
+            let values =
+                (-99..99).map(|n| (n % 9 != 0).then_some(n * n * n)).chain([Some(largest)]);
+            let values = Decimal128Array::from_iter(values).with_precision_and_scale(25, 1);
+            Arc::new(values.expect("decimals"))
+        };
+        for (units, scale) in [(7, 0), (-7, 1), (125, 3)] {
+            let remainder = col("x") % decimal(units, scale);
+            assert!(compare(&remainder, &column(-1)));
+            assert_eq!(compare(&remainder, &column(u64::MAX.into())), scale <= 1);
+            assert!(!compare(&remainder, &column(1 << 64)));
+        }
+        assert!(!compare(&(col("x") % decimal(0, 0)), &column(1)));
+        let unsigned: ArrayRef = Arc::new(UInt64Array::from(vec![Some(0), None, Some(u64::MAX)]));
+        assert!(compare(&logical::cast(col("x"), DataType::Decimal128(20, 0)), &unsigned));
+    }
+
+    #[test]
+    fn the_kernel_of_case_with_an_operand_runs_and_agrees_with_the_original() {
+        let numbers: Int64Array = (0..200).map(|n| (n % 7 > 0).then_some(n % 20)).collect();
+        for data_type in [DataType::Int64, DataType::Utf8View] {
+            let column = cast(&numbers, &data_type).expect("values");
+            let value = |row| {
+                Box::new(logical::lit(ScalarValue::try_from_array(&column, row).expect("a row")))
+            };
+            // The rows 1 and 41 are equal, and 0, 7 and 21 are NULL.
+            let branches = [0, 1, 21, 41, 2, 3, 4, 6, 7].map(|row| (value(row), value(row + 1)));
+            let x = || Some(Box::new(col("x")));
+            let case = logical::Case::new(x(), branches.into(), x());
+            assert!(compare(&logical::Expr::Case(case), &column));
+        }
+    }
+
+    #[test]
+    fn the_kernel_of_a_constant_list_runs_and_agrees_with_the_original() {
+        use datafusion::functions_nested::expr_fn::array_has;
+
+        let numbers: Int64Array = (0..200).map(|n| (n % 7 > 0).then_some(n % 9)).collect();
+        for data_type in [DataType::Int64, DataType::Utf8View] {
+            let column = cast(&numbers, &data_type).expect("values");
+            for (rows, runs) in
+                [(&[][..], true), (&[1], true), (&[2, 11, 5], true), (&[1, 0], false)]
+            {
+                let item = |row: &usize| ScalarValue::try_from_array(&column, *row).expect("a row");
+                let items = Vec::from_iter(rows.iter().map(item));
+                let list = ScalarValue::List(ScalarValue::new_list_nullable(&items, &data_type));
+                assert_eq!(compare(&array_has(logical::lit(list), col("x")), &column), runs);
             }
         }
     }

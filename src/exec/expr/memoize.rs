@@ -16,7 +16,7 @@ use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
 use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::logical_expr::{ColumnarValue, Operator, Volatility};
-use datafusion::physical_expr::expressions::{BinaryExpr, Column, LikeExpr, Literal};
+use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Column, LikeExpr, Literal};
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use swath_common::traverse::Traverse;
@@ -113,7 +113,8 @@ fn is_worth_hashing(expr: &Arc<dyn PhysicalExpr>) -> bool {
     seen.is_ok() && is_slow && is_deterministic
 }
 
-/// Whether an expression calls functions or LIKE, and may run on dictionary values that no row has.
+/// Whether an expression calls functions, LIKE or a cast of an integer to a string, and may run on
+/// dictionary values that no row has.
 fn suits_dictionaries(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> bool {
     let mut has_call = false;
     let has_obstacle = expr.exists(|part| {
@@ -125,12 +126,19 @@ fn suits_dictionaries(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> bool {
         } else if part.children().is_empty() {
             part.is::<Column>() || part.is::<Literal>()
         } else {
-            has_call |= part.is::<LikeExpr>();
+            has_call |= part.is::<LikeExpr>() || formats_integer(part, schema);
             !super::is_wrapper(part) && !part.is_volatile_node() && part.snapshot()?.is_none()
         };
         Ok(!is_suitable || part.data_type(schema)?.is_nested())
     });
     matches!(has_obstacle, Ok(false)) && has_call
+}
+
+fn formats_integer(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> bool {
+    expr.downcast_ref::<CastExpr>().is_some_and(|cast| {
+        cast.cast_type().is_string()
+            && cast.expr().data_type(schema).is_ok_and(|it| it.is_integer())
+    })
 }
 
 /// Whether a pattern needs a regular expression.

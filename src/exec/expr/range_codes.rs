@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, Int64Array, PrimitiveArray};
 use datafusion::arrow::compute::{cast, max, min};
-use datafusion::arrow::datatypes::{ArrowNumericType, DataType, Date32Type, Int32Type, Int64Type};
+use datafusion::arrow::datatypes::{
+    ArrowNumericType, DataType, Date32Type, Int8Type, Int16Type, Int32Type, Int64Type,
+};
 use parking_lot::Mutex;
 use swath_common::values::dictionary_codes::Codes;
 
@@ -21,13 +23,15 @@ pub(super) struct RangeCodes(Mutex<Option<(Range<i64>, ArrayRef)>>);
 
 impl RangeCodes {
     pub(super) fn supports(data_type: &DataType) -> bool {
-        matches!(data_type, DataType::Date32 | DataType::Int32 | DataType::Int64)
+        data_type.is_signed_integer() || *data_type == DataType::Date32
     }
 
     /// `None` if the column has another type, or its values are too far apart.
     pub(super) fn find(&self, column: &ArrayRef) -> Option<Codes> {
         match column.data_type() {
             DataType::Date32 => self.encode(column.as_primitive::<Date32Type>()),
+            DataType::Int8 => self.encode(column.as_primitive::<Int8Type>()),
+            DataType::Int16 => self.encode(column.as_primitive::<Int16Type>()),
             DataType::Int32 => self.encode(column.as_primitive::<Int32Type>()),
             DataType::Int64 => self.encode(column.as_primitive::<Int64Type>()),
             _ => None,
@@ -77,6 +81,8 @@ impl RangeCodes {
 
 #[cfg(test)]
 mod tests {
+    use datafusion::arrow::array::Int8Array;
+
     use super::*;
 
     #[test]
@@ -102,6 +108,10 @@ mod tests {
             );
             assert!(find(0, LEN_MAX).is_none());
         }
+        // The range exceeds the type.
+        let bytes: ArrayRef = Arc::new(Int8Array::from(vec![Some(i8::MAX), None, Some(i8::MIN)]));
+        let codes = RangeCodes::default().find(&bytes).expect("short");
+        assert_eq!(&codes.into_array().expect("values"), &bytes);
         let extremes: ArrayRef = Arc::new(Int64Array::from(vec![i64::MIN, i64::MAX]));
         assert!(RangeCodes::default().find(&extremes).is_none());
     }

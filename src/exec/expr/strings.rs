@@ -3,10 +3,11 @@
 //! Arrow interprets a format for each value of a cast, and compiles a pattern for each row that
 //! differs from the row before.
 
+use std::io;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, BooleanArray, Datum, StringViewArray, StringViewBuilder, UInt32Array,
+    Array, ArrayRef, AsArray, BooleanArray, Datum, StringViewArray, UInt32Array,
 };
 use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::kernels::comparison::{ilike, like, nilike, nlike};
@@ -17,8 +18,10 @@ use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::expressions::{CastExpr, LikeExpr, Literal};
 use swath_common::values::dictionary_codes::Codes;
 use swath_common::values::display::scalar_text::{Scalars, TimestampStyle};
+use swath_common::values::display::write_strings;
 
 use super::kernel::{Kernel, unary_kernel};
+use super::labels::Labels;
 use crate::Expr;
 
 /// With fewer rows for each pattern, grouping the rows costs more than it saves.
@@ -30,8 +33,10 @@ type Like = fn(&dyn Datum, &dyn Datum) -> Result<BooleanArray, ArrowError>;
 pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Option<Kernel> {
     if let Some(cast) = expr.downcast_ref::<CastExpr>() {
         let source = cast.expr().data_type(schema).ok()?;
-        let is_formatted =
-            matches!(source, DataType::Boolean | DataType::Date32 | DataType::Decimal128(..));
+        if source == DataType::Boolean {
+            return boolean_kernel(result);
+        }
+        let is_formatted = matches!(source, DataType::Date32 | DataType::Decimal128(..));
         return (is_formatted && *result == DataType::Utf8View).then(|| unary_kernel(0, format));
     }
     let test = expr.downcast_ref::<LikeExpr>().filter(|it| !it.pattern().is::<Literal>())?;
@@ -50,21 +55,31 @@ pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Op
     }))
 }
 
+fn boolean_kernel(result: &DataType) -> Option<Kernel> {
+    const NULL: u32 = 2;
+    let words = StringViewArray::from(vec![Some("false"), Some("true"), None]);
+    let labels = Labels::new(Arc::new(words), result)?;
+    Some(Box::new(move |operands: &[ColumnarValue]| {
+        let [ColumnarValue::Array(booleans)] = operands else { return None };
+        let mut positions = Vec::from_iter(booleans.as_boolean().values().iter().map(u32::from));
+        if let Some(nulls) = booleans.nulls() {
+            (!nulls.inner()).set_indices().for_each(|row| positions[row] = NULL);
+        }
+        labels.take(positions)
+    }))
+}
+
 fn format(array: &ArrayRef) -> Option<StringViewArray> {
     let scalars = Scalars::new(array, TimestampStyle::Sql)?;
-    let (mut strings, mut text) = (StringViewBuilder::with_capacity(array.len()), Vec::new());
-    for row in 0..array.len() {
-        if array.is_null(row) {
-            strings.append_null();
-            continue;
+    let nulls = array.nulls();
+    let strings = write_strings(array.len(), |row, text| {
+        let is_valid = nulls.is_none_or(|nulls| nulls.is_valid(row));
+        if is_valid && !scalars.write(row, text) {
+            return Err(io::ErrorKind::Unsupported.into());
         }
-        text.clear();
-        if !scalars.write(row, &mut text) {
-            return None;
-        }
-        strings.append_value(std::str::from_utf8(&text).ok()?);
-    }
-    Some(strings.finish())
+        Ok(is_valid)
+    });
+    strings.ok()
 }
 
 /// Compares the strings of each distinct pattern with that pattern as a constant.

@@ -30,7 +30,7 @@ pub fn has_bare_decimal_precision(args: &[Expr], schema: &DFSchema) -> bool {
     let Some((Expr::Literal(template, _), values)) = args.split_first() else { return false };
     let template = template.try_as_str().flatten().unwrap_or_default();
     let is_decimal = |value: &Expr| value.get_type(schema).is_ok_and(|it| it.is_decimal());
-    Style::Braces.find_placeholders(template).iter().any(|(idx, spec)| {
+    Style::Braces.find_placeholders(template).iter().any(|Placeholder { idx, spec, .. }| {
         spec.precision.is_some() && spec.kind.is_none() && values.get(*idx).is_some_and(is_decimal)
     })
 }
@@ -43,7 +43,7 @@ pub fn prints_as_string(function: &str, template: &str, position: usize) -> bool
         "printf" => Style::Percent,
         _ => return false,
     };
-    style.find_placeholders(template).iter().any(|(idx, spec)| {
+    style.find_placeholders(template).iter().any(|Placeholder { idx, spec, .. }| {
         *idx == position && (spec.kind == Some('s') || *spec == FormatSpec::default())
     })
 }
@@ -62,37 +62,53 @@ enum Style {
     Percent,
 }
 
-/// Gives the text of a placeholder, from the index of its value and its format.
-type Show<'a> = dyn FnMut(usize, FormatSpec) -> Result<String, String> + 'a;
-
 impl Style {
-    fn fill(self, pattern: &str, show: &mut Show<'_>, max_bytes: usize) -> Result<String, String> {
+    fn parse(self, pattern: &str) -> Result<Template, String> {
         match self {
-            Style::Braces => format_braces(pattern, show, max_bytes),
-            Style::Percent => format_printf(pattern, show, max_bytes),
+            Style::Braces => parse_braces(pattern),
+            Style::Percent => parse_printf(pattern),
         }
     }
 
-    fn apply(
-        self,
-        pattern: &str,
+    /// An invalid pattern has none, and is reported when it is applied.
+    fn find_placeholders(self, pattern: &str) -> Vec<Placeholder> {
+        self.parse(pattern).map(|template| template.placeholders).unwrap_or_default()
+    }
+}
+
+/// A parsed pattern.
+struct Template {
+    placeholders: Vec<Placeholder>,
+    /// The text after the last of them.
+    end: String,
+}
+
+struct Placeholder {
+    /// The text between the previous one and this.
+    before: String,
+    /// The index of its value.
+    idx: usize,
+    spec: FormatSpec,
+}
+
+impl Template {
+    /// A value can be used any number of times, so it stops once the text exceeds `max_bytes`.
+    fn fill(
+        &self,
         values: &[Value<'_>],
         max_bytes: usize,
-    ) -> Result<String, String> {
-        let mut show = |idx: usize, spec: FormatSpec| -> Result<String, String> {
-            spec.show(values.get(idx).ok_or_else(|| format!("no argument at index {idx}"))?)
-        };
-        self.fill(pattern, &mut show, max_bytes)
-    }
-
-    /// An invalid pattern has none, and is reported when it is applied.
-    fn find_placeholders(self, pattern: &str) -> Vec<(usize, FormatSpec)> {
-        let mut found = Vec::new();
-        let mut collect = |idx: usize, spec: FormatSpec| -> Result<String, String> {
-            found.push((idx, spec));
-            Ok(String::new())
-        };
-        if self.fill(pattern, &mut collect, usize::MAX).is_ok() { found } else { Vec::new() }
+        text: &mut String,
+    ) -> Result<(), String> {
+        for Placeholder { before, idx, spec } in &self.placeholders {
+            if text.len() > max_bytes {
+                break;
+            }
+            text.push_str(before);
+            let value = values.get(*idx).ok_or_else(|| format!("no argument at index {idx}"))?;
+            text.push_str(&spec.show(value)?);
+        }
+        text.push_str(&self.end);
+        Ok(())
     }
 }
 
@@ -100,6 +116,19 @@ impl Style {
 struct Format {
     style: Style,
     signature: Signature,
+}
+
+impl Format {
+    fn explain(&self, pattern: &str, what: &str) -> Error {
+        let hint = match self.style {
+            Style::Braces => {
+                "placeholders are {}, {0} or {:.2f}; for literal braces, use {{ and }}"
+            }
+            Style::Percent => "placeholders are %s, %d or %.2f; for a literal percent sign, use %%",
+        };
+        let pattern = quote_value(pattern);
+        Error::data(format!("`{}` cannot apply format {pattern}: {what}", self.name())).hint(hint)
+    }
 }
 
 impl ScalarUDFImpl for Format {
@@ -128,32 +157,32 @@ impl ScalarUDFImpl for Format {
         let columns = arrays[1..].iter().map(Column::from_array).collect::<Result<Vec<_>>>()?;
         let nulls: Vec<_> = arrays.iter().filter_map(|array| array.logical_nulls()).collect();
         let mut built = StringViewBuilder::with_capacity(pattern.len());
-        let (bounds, mut len_bytes) = (Bounds::from_options(&args.config_options), 0);
+        let bounds = Bounds::from_options(&args.config_options);
+        let mut len_bytes = 0;
+        let mut values = Vec::new();
+        let mut text = String::new();
+        // Most rows have the pattern of the row before.
+        let mut parsed: Option<(&str, Template)> = None;
         for row in 0..pattern.len() {
             // As with other functions, NULL in gives NULL out.
             if nulls.iter().any(|nulls| nulls.is_null(row)) {
                 built.append_null();
                 continue;
             }
-            let values: Vec<Value<'_>> = columns.iter().map(|column| column.value(row)).collect();
             let pattern = pattern.value(row);
+            let explain = |what: String| self.explain(pattern, &what);
+            let (_, template) = match parsed.take() {
+                Some(same) if same.0 == pattern => parsed.insert(same),
+                _ => parsed.insert((pattern, self.style.parse(pattern).map_err(explain)?)),
+            };
+            values.clear();
+            values.extend(columns.iter().map(|column| column.value(row)));
+            text.clear();
             let max_bytes = bounds.result_max_bytes() - len_bytes;
-            let filled = self.style.apply(pattern, &values, max_bytes);
-            len_bytes += filled.as_ref().map_or(0, String::len);
+            template.fill(&values, max_bytes, &mut text).map_err(explain)?;
+            len_bytes += text.len();
             bounds.check_size(self.name(), len_bytes)?;
-            built.append_value(filled.map_err(|what| {
-                let hint = match self.style {
-                    Style::Braces => {
-                        "placeholders are {}, {0} or {:.2f}; for literal braces, use {{ and }}"
-                    }
-                    Style::Percent => {
-                        "placeholders are %s, %d or %.2f; for a literal percent sign, use %%"
-                    }
-                };
-                let pattern = quote_value(pattern);
-                Error::data(format!("`{}` cannot apply format {pattern}: {what}", self.name()))
-                    .hint(hint)
-            })?);
+            built.append_value(&text);
         }
         Ok(ColumnarValue::Array(Arc::new(built.finish())))
     }
@@ -341,7 +370,8 @@ impl FormatSpec {
             let width = self.width.saturating_sub(sign.len());
             return Ok(format!("{sign}{digits:0>width$}"));
         }
-        Ok(self.padded(format!("{sign}{digits}"), '>'))
+        let signed = if sign.is_empty() { digits } else { [sign, &digits].concat() };
+        Ok(self.padded(signed, '>'))
     }
 
     fn padded(&self, text: String, usual: char) -> String {
@@ -448,13 +478,13 @@ fn group_thousands(digits: &str, separator: char) -> String {
     text + &if separator == '.' { rest.replace('.', ",") } else { rest.to_string() }
 }
 
-/// Fills `{}`, `{0}` and `{:>5}`; `{{` and `}}` are braces. A value can be used any number of
-/// times, so it stops filling once the text exceeds `max_bytes`.
-fn format_braces(pattern: &str, show: &mut Show<'_>, max_bytes: usize) -> Result<String, String> {
-    let (mut text, mut next, mut rest) = (String::new(), 0, pattern);
-    while let Some(at) = rest.find(['{', '}'])
-        && text.len() <= max_bytes
-    {
+/// Reads `{}`, `{0}` and `{:>5}`; `{{` and `}}` are braces.
+fn parse_braces(pattern: &str) -> Result<Template, String> {
+    let mut placeholders = Vec::new();
+    let mut text = String::new();
+    let mut next = 0;
+    let mut rest = pattern;
+    while let Some(at) = rest.find(['{', '}']) {
         text.push_str(&rest[..at]);
         let brace = &rest[at..=at];
         rest = &rest[at + 1..];
@@ -474,21 +504,22 @@ fn format_braces(pattern: &str, show: &mut Show<'_>, max_bytes: usize) -> Result
         };
         let spec = FormatSpec::parse(spec)
             .ok_or_else(|| format!("invalid placeholder {{{placeholder}}}"))?;
-        text.push_str(&show(idx, spec)?);
+        placeholders.push(Placeholder { before: std::mem::take(&mut text), idx, spec });
         rest = after;
     }
     text.push_str(rest);
-    Ok(text)
+    Ok(Template { placeholders, end: text })
 }
 
-/// Fills `%s`, `%-5.2f` and `%2$d`; `%%` is a percent sign. It stops as [`format_braces`] does.
-fn format_printf(pattern: &str, show: &mut Show<'_>, max_bytes: usize) -> Result<String, String> {
+/// Reads `%s`, `%-5.2f` and `%2$d`; `%%` is a percent sign.
+fn parse_printf(pattern: &str) -> Result<Template, String> {
     let all: Vec<char> = pattern.chars().collect();
-    let (mut text, mut next, mut rest) = (String::new(), 0, &all[..]);
+    let mut placeholders = Vec::new();
+    let mut text = String::new();
+    let mut next = 0;
+    let mut rest = &all[..];
     let mut are_numbered = None;
-    while let [first, tail @ ..] = rest
-        && text.len() <= max_bytes
-    {
+    while let [first, tail @ ..] = rest {
         rest = tail;
         if *first != '%' {
             text.push(*first);
@@ -531,10 +562,10 @@ fn format_printf(pattern: &str, show: &mut Show<'_>, max_bytes: usize) -> Result
         }
         let [kind, tail @ ..] = rest else { return Err("incomplete % placeholder".to_string()) };
         (spec.kind, rest) = (Some(*kind), tail);
-        text.push_str(&show(next, spec)?);
+        placeholders.push(Placeholder { before: std::mem::take(&mut text), idx: next, spec });
         next += 1;
     }
-    Ok(text)
+    Ok(Template { placeholders, end: text })
 }
 
 #[cfg(test)]
@@ -547,6 +578,11 @@ mod tests {
         Value { text: "2.5", number: Some(Number::Double(2.5)) },
         Value { text: "12.345", number: Some(Number::Exact(12_345, 3)) },
     ];
+
+    fn apply(style: Style, pattern: &str) -> Result<String, String> {
+        let mut text = String::new();
+        style.parse(pattern)?.fill(&VALUES, usize::MAX, &mut text).map(|()| text)
+    }
 
     #[test]
     fn numeric_formats_are_not_string_uses() {
@@ -563,9 +599,7 @@ mod tests {
     #[test]
     fn braces_are_filled_in_order_or_by_number() {
         let check = |pattern: &str, expected: &str| {
-            let found = Style::Braces
-                .apply(pattern, &VALUES, usize::MAX)
-                .unwrap_or_else(|_| "error".into());
+            let found = apply(Style::Braces, pattern).unwrap_or_else(|_| "error".into());
             assert_eq!(found, expected, "{pattern}");
         };
         check("{} and {}", "ä and -1234567");
@@ -583,9 +617,7 @@ mod tests {
     #[test]
     fn percents_are_filled_as_c_does() {
         let check = |pattern: &str, expected: &str| {
-            let found = Style::Percent
-                .apply(pattern, &VALUES, usize::MAX)
-                .unwrap_or_else(|_| "error".into());
+            let found = apply(Style::Percent, pattern).unwrap_or_else(|_| "error".into());
             assert_eq!(found, expected, "{pattern}");
         };
         check("%s|%d|%.2f|%08.1f|%%", "ä|-1234567|2.50|000012.3|%");
