@@ -306,6 +306,8 @@ impl Binder<'_> {
         if name == "contains" || contains(&found, is_volatile) {
             return Ok(found);
         }
+        // The type of `IS TRUE` is known even if its operand has arguments that do not fit.
+        scope.type_of(&found)?;
         let are_known = list.clone().is_not_null().and(value.clone().is_not_null());
         Ok(searched_case([(are_known, found.is_true())], None))
     }
