@@ -315,6 +315,18 @@ fn part_kernel(part: &str) -> Option<Kernel> {
             Some(Int32Array::new(parts.into(), times.nulls().cloned()))
         })
     }
+    /// The time since the last full minute, in units of this many microseconds.
+    fn of_minute<const MICROS: i64>() -> Kernel {
+        unary_kernel(1, |times| {
+            let DataType::Timestamp(Microsecond, _) = times.data_type() else { return None };
+            let mut parts = Times::new(times)?.map_local(|time| time.rem_euclid(60) as i32)?;
+            for (part, tick) in parts.iter_mut().zip(ticks_of(times)?.values()) {
+                *part =
+                    ((i64::from(*part) * 1_000_000 + tick.rem_euclid(1_000_000)) / MICROS) as i32;
+            }
+            Some(Int32Array::new(parts.into(), times.nulls().cloned()))
+        })
+    }
     Some(match part {
         "year" => of_day(|day| civil_from_days(day).0),
         "quarter" => of_day(|day| civil_from_days(day).1.div_ceil(3)),
@@ -328,6 +340,8 @@ fn part_kernel(part: &str) -> Option<Kernel> {
         "hour" => of_clock::<3600, SECONDS_PER_DAY>(),
         "minute" => of_clock::<60, 3600>(),
         "second" => of_clock::<1, 60>(),
+        "millisecond" => of_minute::<1_000>(),
+        "microsecond" => of_minute::<1>(),
         _ => return None,
     })
 }

@@ -96,9 +96,10 @@ impl Bins {
         self.lists.elements().len()
     }
 
-    fn move_to(&mut self, row: usize) -> Result<()> {
+    /// Returns whether the bins may differ from those of the row before.
+    fn move_to(&mut self, row: usize) -> Result<bool> {
         if self.lists.is_constant && self.sorted.is_some() {
-            return Ok(());
+            return Ok(false);
         }
         let range = self.lists.range(row);
         let Some(range) = range.filter(|range| range.clone().all(|bin| self.all.is_valid(bin)))
@@ -109,7 +110,7 @@ impl Bins {
         sorted.sort_unstable_by(|a, b| (self.compare)(*a, *b));
         sorted.dedup_by(|a, b| (self.compare)(*a, *b).is_eq());
         self.sorted = Some(sorted);
-        Ok(())
+        Ok(true)
     }
 
     fn sorted(&self) -> &[usize] {
@@ -139,13 +140,16 @@ fn assign_bins(call: &Call<'_>, is_exact: bool) -> Result<ArrayRef> {
     let (start, nulls) = (bins.value_start(), is_null(&values)?);
     let other = start + values.len();
     let mut keys = Vec::with_capacity(values.len());
+    let mut has_other = false;
     for row in 0..values.len() {
-        bins.move_to(row)?;
+        if bins.move_to(row)? {
+            has_other = bins.all.is_valid(other) && bins.search(other).is_err();
+        }
         keys.push(match bins.search(start + row) {
             _ if nulls.value(row) => None,
             Ok(index) => Some(bins.sorted()[index]),
             Err(index) if !is_exact && index < bins.sorted().len() => Some(bins.sorted()[index]),
-            Err(_) if bins.all.is_valid(other) && bins.search(other).is_err() => Some(other),
+            Err(_) if has_other => Some(other),
             Err(_) => {
                 let value = quote_value(&array_value_to_string(&values, row)?);
                 return Err(invalid(format!("the value {value} fits no bin of the histogram"))

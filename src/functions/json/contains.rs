@@ -16,9 +16,16 @@ pub(crate) fn json_contains() -> ScalarUDF {
     let text = DataType::Utf8View;
     array_udf("json_contains", vec![text.clone(), text], DataType::Boolean, |arrays| {
         let (all, wanted) = (arrays[0].as_string_view(), arrays[1].as_string_view());
-        let found = all.iter().zip(wanted).map(|pair| match pair {
-            (Some(all), Some(wanted)) => Ok(Some(contains(&parsed(all)?, &parsed(wanted)?))),
-            _ => Ok(None),
+        // The value is usually a constant.
+        let mut last: Option<(&str, Json<'_>)> = None;
+        let found = all.iter().zip(wanted).map(move |pair| {
+            let (Some(all), Some(wanted)) = pair else { return Ok(None) };
+            let all = parsed(all)?;
+            let (_, wanted) = match last.take() {
+                Some(same) if same.0 == wanted => last.insert(same),
+                _ => last.insert((wanted, parsed(wanted)?)),
+            };
+            Ok(Some(contains(&all, wanted)))
         });
         let found = with_stack(|| found.collect::<Result<BooleanArray>>())?;
         Ok(std::sync::Arc::new(found) as ArrayRef)

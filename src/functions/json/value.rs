@@ -142,7 +142,7 @@ impl<'a> Json<'a> {
                 out.write_char(',')?;
             }
             if is_pretty {
-                write!(out, "\n{:1$}", "", 2 * (depth + 1))?;
+                start_line(depth + 1, out)?;
             }
             if let Some(key) = key {
                 write_string(key, out)?;
@@ -151,7 +151,7 @@ impl<'a> Json<'a> {
             value.write(out, depth + 1)?;
         }
         if is_pretty && !is_empty {
-            write!(out, "\n{:1$}", "", 2 * depth)?;
+            start_line(depth, out)?;
         }
         out.write_char(close)
     }
@@ -162,6 +162,11 @@ impl fmt::Display for Json<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.write(out, 0)
     }
+}
+
+fn start_line(depth: usize, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+    out.write_char('\n')?;
+    (0..depth).try_for_each(|_| out.write_str("  "))
 }
 
 fn write_string(text: &str, out: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -12,6 +12,7 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use swath_common::error::{Error, ErrorCode};
+use swath_common::values::display::write_strings;
 
 use super::TEXT;
 use crate::array_function::{array_udf, overloaded_udf};
@@ -49,20 +50,23 @@ impl Base {
         }
     }
 
-    fn encode_number(self, number: u128) -> String {
-        match self {
-            Base::Binary => format!("{number:b}"),
-            Base::Hexadecimal => format!("{number:X}"),
-        }
+    /// Appends the last `count` digits of a number.
+    #[inline]
+    fn write_digits(self, number: u128, count: usize, out: &mut Vec<u8>) {
+        let bits = self.bits_per_digit();
+        let digit = |position: usize| DIGITS[(number >> (position * bits)) as usize % (1 << bits)];
+        out.extend((0..count).rev().map(digit));
     }
 
-    fn encode_bytes(self, bytes: &[u8]) -> String {
-        let bits = self.bits_per_digit();
-        let digits_of = |&byte: &u8| {
-            let shifts = (0..8).step_by(bits).rev();
-            shifts.map(move |shift| DIGITS[(usize::from(byte) >> shift) % (1 << bits)])
-        };
-        bytes.iter().flat_map(digits_of).map(char::from).collect()
+    fn write_number(self, number: u128, out: &mut Vec<u8>) {
+        let bit_count = (u128::BITS - number.leading_zeros()).max(1) as usize;
+        self.write_digits(number, bit_count.div_ceil(self.bits_per_digit()), out);
+    }
+
+    fn write_bytes(self, bytes: &[u8], out: &mut Vec<u8>) {
+        for byte in bytes {
+            self.write_digits((*byte).into(), 8 / self.bits_per_digit(), out);
+        }
     }
 
     /// If the digits do not fill whole bytes, the first byte has leading zeros.
@@ -106,16 +110,26 @@ impl ScalarUDFImpl for Encode {
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let values = args.args[0].to_array(args.number_rows)?;
         let given = value_type(values.data_type());
-        let digits: StringViewArray = if given.is_numeric() {
+        let digits = if given.is_numeric() {
             // A negative number shows its two's complement, in 128 bits for a HUGEINT.
             let mask = if given.is_integer() { u128::from(u64::MAX) } else { u128::MAX };
             let numbers = cast(&values, &DataType::Decimal128(38, 0))?;
-            let numbers = numbers.as_primitive::<Decimal128Type>().iter();
-            numbers.map(|number| Some(self.base.encode_number(number? as u128 & mask))).collect()
+            let numbers = numbers.as_primitive::<Decimal128Type>();
+            write_strings(numbers.len(), |row, out| {
+                if numbers.is_valid(row) {
+                    self.base.write_number(numbers.value(row) as u128 & mask, out);
+                }
+                Ok(numbers.is_valid(row))
+            })?
         } else {
             let bytes = cast(&values, &DataType::Binary)?;
-            let bytes = bytes.as_binary::<i32>().iter();
-            bytes.map(|bytes| Some(self.base.encode_bytes(bytes?))).collect()
+            let bytes = bytes.as_binary::<i32>();
+            write_strings(bytes.len(), |row, out| {
+                if bytes.is_valid(row) {
+                    self.base.write_bytes(bytes.value(row), out);
+                }
+                Ok(bytes.is_valid(row))
+            })?
         };
         Ok(ColumnarValue::Array(Arc::new(digits)))
     }

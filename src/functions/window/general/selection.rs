@@ -17,6 +17,9 @@ use super::keys;
 use super::spec::Direction;
 use super::wavelet::Wavelet;
 
+/// Frames of up to this many rows are searched without the index.
+const SCANNED_ROWS_MAX: usize = 16;
+
 pub(super) struct Selection {
     /// The first row of each partition, then the number of rows.
     partition_starts: Vec<u32>,
@@ -29,7 +32,7 @@ pub(super) struct Selection {
     /// The position of each row in `sorted`.
     ranks: Vec<usize>,
     keys: Option<Rows>,
-    /// The ranks of the selected rows.
+    /// The ranks of the selected rows, from the start of their partitions.
     index: OnceCell<Wavelet>,
 }
 
@@ -96,10 +99,15 @@ impl Selection {
         self.ranks[row]
     }
 
+    /// The rows of the partition of a row, which are also their ranks.
+    fn partition_of(&self, row: usize) -> Range<usize> {
+        let next = self.partition_starts.partition_point(|start| *start as usize <= row);
+        self.partition_starts[next - 1] as usize..self.partition_starts[next] as usize
+    }
+
     /// The ranks of the rows that tie with a row.
     pub(super) fn ties(&self, row: usize) -> Range<usize> {
-        let next = self.partition_starts.partition_point(|start| *start as usize <= row);
-        let ranks = self.partition_starts[next - 1] as usize..self.partition_starts[next] as usize;
+        let ranks = self.partition_of(row);
         let Some(keys) = &self.keys else { return ranks };
         let sorted = &self.sorted[ranks.clone()];
         let start = sorted.partition_point(|other| keys.row(*other) < keys.row(row));
@@ -126,8 +134,18 @@ impl Selection {
     /// The nth row of a frame in the order of the function, from 0.
     pub(super) fn nth(&self, frame: &Frame, mut n: usize) -> Option<usize> {
         if self.keys.is_some() {
-            let rank = (n < frames::len(frame)).then(|| self.index().nth(frame.clone(), n))?;
-            return Some(self.sorted[rank]);
+            let len = frames::len(frame);
+            if n >= len {
+                return None;
+            }
+            if len > SCANNED_ROWS_MAX {
+                return Some(
+                    self.sorted[self.first_rank(frame) + self.index().nth(frame.clone(), n)],
+                );
+            }
+            let mut ranks = [0; SCANNED_ROWS_MAX];
+            ranks.iter_mut().zip(self.ranks_in(frame)).for_each(|(slot, rank)| *slot = rank);
+            return Some(self.sorted[*ranks[..len].select_nth_unstable(n).1]);
         }
         for range in frame {
             match n.checked_sub(range.len()) {
@@ -141,7 +159,10 @@ impl Selection {
     /// How many rows of a frame have a rank less than `rank`.
     pub(super) fn count_before(&self, frame: &Frame, rank: usize) -> usize {
         if self.keys.is_some() {
-            return self.index().count_less(frame.clone(), rank);
+            if frames::len(frame) > SCANNED_ROWS_MAX {
+                return self.index().count_less(frame.clone(), rank - self.first_rank(frame));
+            }
+            return self.ranks_in(frame).filter(|other| *other < rank).count();
         }
         frame
             .iter()
@@ -149,9 +170,28 @@ impl Selection {
             .sum()
     }
 
+    fn ranks_in(&self, frame: &Frame) -> impl Iterator<Item = usize> {
+        frame.iter().flat_map(|range| &self.rows[range.clone()]).map(|row| self.ranks[*row])
+    }
+
+    /// The first rank of the partition of a frame, or 0 if the frame is empty.
+    fn first_rank(&self, frame: &Frame) -> usize {
+        self.ranks_in(frame).next().map_or(0, |rank| self.partition_of(rank).start)
+    }
+
     fn index(&self) -> &Wavelet {
-        let ranks = || self.rows.iter().map(|row| self.ranks[*row]).collect();
-        self.index.get_or_init(|| Wavelet::new(ranks(), self.row_count()))
+        self.index.get_or_init(|| {
+            let mut ranks = Vec::with_capacity(self.rows.len());
+            let mut len_max = 0;
+            for ends in self.partition_starts.windows(2) {
+                let start = ends[0] as usize;
+                let end = ends[1] as usize;
+                let selected = &self.rows[self.before[start]..self.before[end]];
+                ranks.extend(selected.iter().map(|row| self.ranks[*row] - start));
+                len_max = len_max.max(end - start);
+            }
+            Wavelet::new(ranks, len_max)
+        })
     }
 }
 
