@@ -24,7 +24,8 @@ from .workspace import Workspace
 # The results of a batch are in memory together, and its queries share one process for each setting.
 BATCH_QUERIES_MAX = 500
 # Enough that every shape has a turn.
-DEFAULT_QUERIES, DEFAULT_SEED = 1200, 1
+# The default run must have a turn for each shape.
+DEFAULT_QUERIES, DEFAULT_SEED = 1260, 1
 OVERLOAD_ATTEMPTS_MAX = 30
 
 

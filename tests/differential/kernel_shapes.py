@@ -20,5 +20,7 @@ SHAPES = {
     "time_buckets": Shape("SELECT id, time_bucket(INTERVAL «1 SECOND|7 MINUTE|1 HOUR|3 DAY», ts) FROM $sales"),
     "bucket_dates": Shape("SELECT id, time_bucket(INTERVAL «1|7» DAY, day)::DATE FROM $sales"),
     "constant_rows": Shape(f"SELECT «k, x, s|count(*), sum(x), max(s)» FROM (VALUES {ROWS}) v(k, x, s) «|JOIN $stores t ON t.store = k|WHERE x > 1»"),
+    "remainders_and_branches": Shape("SELECT cust, «price % «7|0.25»|CASE WHEN cust % 3 = 0 THEN price * «2|price» «ELSE 0|» END|CASE store WHEN 1 THEN 'one' WHEN 2 THEN 'two' ELSE tag END|store::VARCHAR|flag::VARCHAR|microsecond(clock)» FROM $customers"),
+    "left_constants": Shape("SELECT count(*), sum(c.cust)::BIGINT, sum(s.store)::BIGINT FROM $stores s «|LEFT|FULL» JOIN $customers c ON «c.note LIKE concat('%', s.tag, '%')|starts_with(c.tag, s.tag)|list_contains([s.store, s.qty], c.store)»"),
     "masked_sums": Shape("SELECT cust % «3|40», sum(nullif(cust % 50, 7))::BIGINT, sum(price) FILTER (WHERE cust % «2|40» <> 1) FROM $customers GROUP BY 1"),
 }  # fmt: skip
